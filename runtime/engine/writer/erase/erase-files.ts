@@ -24,6 +24,7 @@ import type { SqliteStore } from "../../store/sqlite-store.ts";
 import { isTable } from "../../store/tables/rowid-clocks.ts";
 import type { EraseStep } from "./erasure.ts";
 import { HiddenCells } from "./hidden-cells.ts";
+import { MigrationStatements } from "./migration-statements.ts";
 import type { OutcomeTable } from "../process/outcome-table.ts";
 
 /** After each failure the pause doubles, since another attempt may read the whole file. */
@@ -33,6 +34,7 @@ const maxSliceMs = 100;
 
 export class FileErasure {
   readonly hiddenCells: HiddenCells;
+  readonly statements: MigrationStatements;
   readonly #store: SqliteStore;
   readonly #outcomes: OutcomeTable;
   #steps: Erasing | null = null;
@@ -50,8 +52,14 @@ export class FileErasure {
 
   constructor(store: SqliteStore, outcomes: OutcomeTable) {
     this.hiddenCells = new HiddenCells(store);
+    this.statements = new MigrationStatements(store);
     this.#store = store;
     this.#outcomes = outcomes;
+  }
+
+  /** Whether the erasure waits for this node to write versions. */
+  get awaitsVersions(): boolean {
+    return this.hiddenCells.isDue || this.statements.isDue;
   }
 
   /** Runs the next time slice of the erasure of this era. @throws StoreError if the file is damaged */
@@ -81,9 +89,8 @@ export class FileErasure {
     const nowMs = machineMs();
     const endMs = nowMs + Math.min(maxSliceMs, (nowMs - (this.#advancedMs ?? nowMs)) * sliceShare);
     let step = steps.next();
-    // The slice ends early if hidden cells must be overwritten, because versions can be written only between slices.
-    while (step.value === null && !this.hiddenCells.isDue && machineMs() < endMs)
-      step = steps.next();
+    // The slice ends early if values must be overwritten, because versions can be written only between slices.
+    while (step.value === null && !this.awaitsVersions && machineMs() < endMs) step = steps.next();
     this.#advancedMs = step.value === null ? machineMs() : null;
     return step;
   }
@@ -92,6 +99,8 @@ export class FileErasure {
     const store = this.#store;
     const { engine, file } = store;
     const { db } = engine;
+    const keptStatements = this.statements.kept().map(withEnd);
+    yield* this.statements.erase();
     // This also lists the values that must be kept, which is not stored, so it runs even if the era is already erased.
     yield* this.hiddenCells.erase();
     // The record must be this actor's: one that came with a snapshot or a backup says nothing about this node's files.
@@ -107,7 +116,8 @@ export class FileErasure {
     yield* eraseVirtualTables(engine);
     // Only another program's ANALYZE takes samples of the indexes.
     if (isTable(db, "sqlite_stat4")) db.exec("DELETE FROM sqlite_stat4");
-    this.#spared = this.#copiesWithin();
+    // Statements whose time has run out meanwhile are still there.
+    this.#spared = [...keptStatements, ...this.#copiesWithin()];
     const pages = Math.ceil(thresholds.erasedPages / 4);
     for (let free = freePagesOf(db); free > 0 && file.vacuumSome(pages) > 0; free -= pages)
       yield null;
@@ -136,6 +146,7 @@ export class FileErasure {
     if (purgedEra === 0) return false;
     const path = engine.db.name;
     removeOldCopies(path, wallMs);
+    if (wallMs > 0) this.statements.steadyMs = wallMs;
     const within = this.#copiesWithin();
     this.kept = [...within, ...keptCopies(path).map(withEnd), ...this.hiddenCells.kept];
     return this.#spared.some((copy) => !within.includes(copy));
@@ -143,14 +154,15 @@ export class FileErasure {
 
   #copiesWithin(): string[] {
     const { engine } = this.#store;
-    const copies = keptForChanges(engine, () => this.#changes()).map(withEnd);
+    const saved = keptForChanges(engine, () => this.#changes());
+    const copies = [...saved, ...this.statements.kept()].map(withEnd);
     if (countLeftOut(engine.statements) > 0)
       copies.push("left-out writes, until you apply or discard them");
     return copies;
   }
 }
 
-function withEnd([what, untilMs]: readonly [string, number | null]): string {
-  if (untilMs === null) return `${what}, until you delete it`;
-  return `${what}, until ${new Date(untilMs).toISOString().slice(0, 16)}Z`;
+function withEnd([what, until]: readonly [string, number | string | null]): string {
+  if (typeof until !== "number") return `${what}, until ${until ?? "you delete it"}`;
+  return `${what}, until ${new Date(until).toISOString().slice(0, 16)}Z`;
 }

@@ -4,7 +4,6 @@
  * overwrites them with the visible values in ordinary versions, and the others wait for those versions (CT46).
  */
 import { assert } from "../../../../core/base/assert.ts";
-import { stemOf } from "../../../../core/base/ids.ts";
 import { formatHlc, type Hlc } from "../../../../core/clock/hlc.ts";
 import { type Overwrite, overwritesOf } from "../../../../core/crdt/hidden-cells.ts";
 import { encodeKeyText } from "../../../../core/crdt/key.ts";
@@ -12,18 +11,16 @@ import { nameOfGeneration } from "../../../../core/crdt/generation.ts";
 import type { Origin } from "../../../../core/crdt/origin.ts";
 import type { ColumnSchema } from "../../../../core/crdt/schema.ts";
 import type { Value } from "../../../../core/crdt/value.ts";
-import { type PurgeState, lastRoundOf } from "../../../../core/node/purge-state.ts";
-import { markOf } from "../../../../core/node/region.ts";
+import type { PurgeState } from "../../../../core/node/purge-state.ts";
 import type { CommitOutcome } from "../../../../core/node/store.ts";
 import type { RowChange } from "../../../../core/wire/changes.ts";
 import { machineMs } from "../../../base/process/clock.ts";
 import { CopyWriter, copiedCell, readRows } from "../../store/migration/copy-writer.ts";
 import type { SqliteStore } from "../../store/sqlite-store.ts";
 import type { Erasing } from "../../store/erase/free-space.ts";
+import { waitForTurnMs } from "./turns.ts";
 
 const batchRows = 256;
-/** The purge's first member writes the versions. In case it is gone, twice as many members may do so after each such wait. */
-const turnMs = 5000;
 const task = "overwrite the older values of concurrently inserted rows";
 
 /** Some rows of a table, by its id, and the purge for which they are erased. */
@@ -75,7 +72,8 @@ export class HiddenCells {
 
   /** @returns how many of the rows keep hidden cells */
   *#eraseRows(all: Batch): Generator<string | null, number> {
-    let [kept, waitMs] = [0, turnMs * Math.ceil(Math.log2(this.#rankFor(all) + 1))];
+    const isRegional = this.#store.engine.byId.get(all.table)?.schema.regional === true;
+    let [kept, waitMs] = [0, waitForTurnMs(this.#store, all.collection, isRegional)];
     for (let at = 0; at < all.keys.length; at += batchRows) {
       const batch = { ...all, keys: all.keys.slice(at, at + batchRows) };
       const turnAtMs = machineMs() + waitMs;
@@ -92,16 +90,6 @@ export class HiddenCells {
       yield null;
     }
     return kept;
-  }
-
-  /** This node's position among the round's members that hold the table. One that has joined since comes last. */
-  #rankFor({ table, collection }: Batch): number {
-    const { engine, region, nodeId } = this.#store;
-    const isRegional = engine.byId.get(table)?.schema.regional === true;
-    const { members = [] } =
-      (isRegional ? lastRoundOf(collection, markOf(region)) : collection) ?? {};
-    const rank = members.findIndex((member) => stemOf(member.nodeId) === stemOf(nodeId));
-    return rank < 0 ? members.length : rank;
   }
 
   #read({ table, keys, isStable }: Batch): Overwrite[] {

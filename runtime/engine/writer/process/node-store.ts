@@ -184,7 +184,7 @@ export class NodeStore {
   }
 
   get mayCarry(): boolean {
-    return this.sqlite.schemaChanges.mayCarry || this.maintenance.files.hiddenCells.isDue;
+    return this.sqlite.schemaChanges.mayCarry || this.maintenance.files.awaitsVersions;
   }
 
   /**
@@ -198,9 +198,11 @@ export class NodeStore {
         if (outcome.type === "committed")
           for (const version of versionsOf(outcome)) versions.push(version);
       }
-      const { hiddenCells } = this.maintenance.files;
-      const erased = hiddenCells.isDue ? hiddenCells.write(Date.now()) : null;
-      if (erased?.type === "committed") versions.push(...versionsOf(erased));
+      const { statements, hiddenCells } = this.maintenance.files;
+      for (const eraser of [statements, hiddenCells]) {
+        const erased = eraser.isDue ? eraser.write(Date.now()) : null;
+        if (erased?.type === "committed") versions.push(...versionsOf(erased));
+      }
     } catch (error) {
       if (!(error instanceof InvariantError)) throw error;
       this.sqlite.engine.lateError = error;

@@ -200,3 +200,55 @@ test("CT36, CT45: nor what was kept, as soon as it is dropped", () =>
     expect(await stateOfC()).toMatch(/but keeps rows from before schema change [^;]+$/);
     expect(readFileSync(`${folderOf(c)}/state.db`, "latin1").split(late)).toHaveLength(2);
   }));
+
+/** A migration gives Ann a passport, which is then cleared. */
+async function migrateAndClear(host: WholeHost): Promise<void> {
+  const marker = new Marker(createRng("migrated"));
+  const tool = host.session("migrate");
+  await tool.query("SET patina.allow_absent = on");
+  await tool.query("BEGIN; ALTER TABLE users ADD note text");
+  await tool.query(`UPDATE users SET passport = '${marker.word()}' WHERE name = 'ann'`);
+  await tool.query("COMMIT");
+  tool.close();
+  await commit(host, ["UPDATE users SET passport = NULL"]);
+}
+
+const recordedStatements = "SELECT count(*) FROM patina_schema WHERE sql LIKE '%UPDATE%passport%'";
+const addUsers = "INSERT INTO users (name) VALUES ('ann'), ('bob')";
+
+test("CT48: nor a value in a migration's statement, and no later write is converted", () =>
+  onWholeNodes({ schema: users }, async ([a, b, c]) => {
+    await commit(a, [addUsers], "?wait=all");
+    await migrateAndClear(c);
+    await commit(b, ["UPDATE users SET passport = 'new' WHERE name = 'ann'"], "?wait=all");
+    expect(await b.rows(recordedStatements)).toEqual([[1]]);
+    await command(b, "purge", "--timeout", "30");
+    for (const host of [a, b, c]) expect(filesWithOthers(folderOf(host), new Set())).toEqual([]);
+    await b.stop();
+    await start(b, []);
+    await sleep(5000);
+    const shown = `SELECT passport, (${recordedStatements}), (SELECT count(*) FROM patina_left_out) FROM users ORDER BY name`;
+    expect(await b.rows(shown)).toEqual([
+      ["new", 0, 0],
+      [null, 0, 0],
+    ]);
+  }));
+
+test("CT48: the statements are kept for an absent member, until a purge has all members", () =>
+  onWholeNodes(
+    { schema: users, settings: { "db.forget_stopped_after_minutes": 1 } },
+    async ([a, b, c]) => {
+      await commit(a, [addUsers], "?wait=all");
+      await c.stop("SIGTERM");
+      await migrateAndClear(a);
+      await sleep(70_000);
+      const kept = async () => (await a.run("purge", "--timeout", "30")).stdout;
+      expect(await kept()).toMatch(/statements of migration \S+, until the absent members return/);
+      await command(a, "members", "forget", "c");
+      expect(await kept()).toMatch(/statements of migration \S+, until 2/);
+      await start(c, []);
+      await sleep(30_000);
+      await a.run("purge", "--timeout", "60");
+      for (const host of [a, b]) expect(filesWithOthers(folderOf(host), new Set())).toEqual([]);
+    },
+  ));

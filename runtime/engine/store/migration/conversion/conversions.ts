@@ -36,8 +36,13 @@ const stepForm = v.variant("kind", [
     names: v.nullable(v.array(v.string())),
     values: v.string(),
   }),
-  /** Writes that cannot be repeated, to these columns. */
-  v.object({ kind: v.literal("computed"), table: v.string(), columns: v.array(v.string()) }),
+  /** Writes that cannot be repeated, to these columns. With `isErased`, a purge has made this of a `statement`. */
+  v.object({
+    kind: v.literal("computed"),
+    table: v.string(),
+    columns: v.array(v.string()),
+    isErased: v.optional(v.literal(true)),
+  }),
   /** Rows may have been overwritten in another way, as by an upsert or a trigger. */
   v.object({ kind: v.literal("written"), table: v.string() }),
   /** These columns were read to write other rows. */
@@ -95,6 +100,11 @@ export interface Conversion extends v.InferOutput<typeof recordForm> {
   readonly logId: number;
 }
 
+export interface StoredConversion extends Conversion {
+  /** The version that has inserted the record. */
+  readonly origin: LogOrigin;
+}
+
 export function opOfConversion(
   engine: Engine,
   steps: readonly ConversionStep[],
@@ -117,21 +127,32 @@ export function opOfConversion(
 }
 
 /** The ids of all conversions, in the order in which they were made. */
-export function conversionIds({ plans, statements }: Engine): string[] {
+export function conversionIds(engine: Engine): string[] {
+  return idsWhere(engine, "true");
+}
+
+/** The conversions that still have a statement. The others are many, and are not parsed. */
+export function conversionsWithStatements(engine: Engine): StoredConversion[] {
+  return idsWhere(engine, `instr(sql, '"kind":"statement"')`)
+    .flatMap((id) => readConversion(engine, id) ?? [])
+    .filter(({ steps }) => steps.some(({ kind }) => kind === "statement"));
+}
+
+function idsWhere({ plans, statements }: Engine, condition: string): string[] {
   if (!plans.has(schemaTable)) return [];
-  const all = `SELECT id FROM ${typedSchemaTable} WHERE kind = ? AND owner = '' ORDER BY place, id`;
+  const all = `SELECT id FROM ${typedSchemaTable} WHERE kind = ? AND owner = '' AND ${condition} ORDER BY place, id`;
   return statements.pluck(all).all(conversionKind) as string[];
 }
 
 /** Null if it is malformed, since a peer may have written anything. */
-export function readConversion(engine: Engine, id: string): Conversion | null {
+export function readConversion(engine: Engine, id: string): StoredConversion | null {
   const plan = engine.plans.get(schemaTable) as TablePlan;
   const [row] = readRows(engine, plan, [[conversionKind, "", id]]) as [Row];
-  const at = plan.rules.position("sql") as number;
-  const origin = row.origins[at];
-  const record = parseRecord(row.values[at]);
+  // A purge writes `sql` again, so only the other cells show when the record arrived.
+  const origin = row.origins[plan.rules.position("place") as number];
+  const record = parseRecord(row.values[plan.rules.position("sql") as number]);
   return record !== null && origin instanceof LogOrigin
-    ? { ...record, id, logId: origin.id }
+    ? { ...record, id, logId: origin.id, origin }
     : null;
 }
 

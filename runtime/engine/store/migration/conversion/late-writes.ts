@@ -27,6 +27,7 @@ import { withholdLateRows } from "../late-rows.ts";
 import type { RowChange } from "../../../../../core/wire/changes.ts";
 import { encodeKeyText } from "../../../../../core/crdt/key.ts";
 import type { SchemaStep } from "../../../../../core/schema/schema-history.ts";
+import { erasedStep } from "./erased-steps.ts";
 import { withoutCounted } from "./dropped-totals.ts";
 import { notConverted } from "../../../../../core/node/left-out.ts";
 
@@ -170,8 +171,7 @@ export class LateWrites {
       );
       const done = new Set(rivals.flatMap(({ steps }) => steps.map((one) => JSON.stringify(one))));
       return conversion.steps.flatMap((recorded): PreparedStep[] => {
-        const isDone = done.has(JSON.stringify(recorded));
-        const step: ConversionStep = isDone ? { kind: "written", table: recorded.table } : recorded;
+        const step = remainderOf(recorded, done);
         const table = definedBy(step.table);
         if (table === null) return [];
         if (table.regional === true && conversion.region !== engine.region.name) return [];
@@ -212,6 +212,15 @@ export class LateWrites {
       );
     return outcome;
   }
+}
+
+/** What is left to do of a step after the steps of concurrent migrations. @param done those steps, as JSON */
+export function remainderOf(step: ConversionStep, done: ReadonlySet<string>): ConversionStep {
+  if (done.size === 0) return step;
+  const erased = erasedStep(step);
+  // An erased statement may have been this one, and to run that twice would convert the rows twice.
+  if ("isErased" in erased && done.has(JSON.stringify(erased))) return erased;
+  return done.has(JSON.stringify(step)) ? { kind: "written", table: step.table } : step;
 }
 
 function areConcurrent(a: Conversion, b: Conversion): boolean {

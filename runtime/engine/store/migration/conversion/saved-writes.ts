@@ -10,7 +10,7 @@ import { decodeChanges, encodeChunks } from "../../../../../core/wire/changes.ts
 import { WireError } from "../../../../../core/wire/wire-error.ts";
 import type { Engine } from "../../database/engine.ts";
 import { isTable } from "../../tables/rowid-clocks.ts";
-import { type Conversion, parseRecord, tablesOf } from "./conversions.ts";
+import { type Conversion, conversionIds, parseRecord, tablesOf } from "./conversions.ts";
 import {
   readStrippedWrites,
   type UnseenWrite,
@@ -49,13 +49,16 @@ export function saveUnseenWrites(engine: Engine, chunks: readonly Chunk[]): void
   }
 }
 
-function conversionsIn({ actors }: Engine, chunk: Chunk): Conversion[] {
+function conversionsIn(engine: Engine, chunk: Chunk): Conversion[] {
+  const { actors } = engine;
   const { actor, version, payload } = chunk;
   const bytes = Buffer.from(payload.buffer, payload.byteOffset, payload.length);
   if (!bytes.includes(schemaTableBytes) || actors.find(actor)?.held.has(version)) return [];
   try {
     return [...decodeChanges(payload, chunk)].flatMap(({ table, key, cells }) => {
       if (table !== schemaTable || key[0] !== conversionKind) return [];
+      // A purge is erasing the statements of a record that is applied already.
+      if (conversionIds(engine).includes(key[2] as string)) return [];
       const cell = cells.find(({ column }) => column === "sql");
       const record = cell !== undefined && "value" in cell ? parseRecord(cell.value) : null;
       return record === null ? [] : [{ ...record, id: `${actor}/${version}`, logId: Infinity }];
