@@ -32,5 +32,5 @@ export function clusterRowsOf(db: Db): SchemaRow[] {
 export function followClusterRows(store: SqliteStore, rows: readonly SchemaRow[]): void {
   const ops = rows.map((row) => opOf(row, undefined));
   // Writes the rows of the cluster's schema, if any, and applies that schema.
-  if (ops.length > 0) store.schemaChanges.own.orderCanaries(Date.now(), ops);
+  if (ops.length > 0) store.schemaChanges.own.writeOrders(Date.now(), ops);
 }

@@ -159,6 +159,8 @@ export type StoreCommand =
    * for regional tables.
    */
   | { readonly type: "serveOwn"; readonly after: number; readonly regional: number }
+  /** Record an operator's request for a purge, for the members that are absent. The version follows the answer. */
+  | { readonly type: "requestPurge" }
   | {
       readonly type: "upkeep";
       readonly dirty: boolean;
@@ -409,8 +411,8 @@ export type StoreAnswer =
       readonly purgeable: "shared" | "regional" | null;
       readonly hasGrown: boolean;
       readonly erasure: ErasureStatus;
-      /** Why `erasesHistory` has failed. */
-      readonly whyHistoryStays?: string | undefined;
+      /** Why an operator's request to delete the history of writes is not fulfilled. */
+      readonly whyHistoryStays?: string | null;
       readonly increments: ListedIncrements | null;
       /** The era that the other processes are to erase from their files. */
       readonly askedEra: number;

@@ -213,7 +213,7 @@ class DiskStore extends SqliteStore {
     this.engine.followWallClock(wallMs);
     const { last } = this.engine.clock;
     const op = orderFor(idOf(table), order, this.schemaChanges.canaries(), last);
-    return this.schemaChanges.own.orderCanaries(wallMs, [op]);
+    return this.schemaChanges.own.writeOrders(wallMs, [op]);
   }
 
   override checkpoint(): void {

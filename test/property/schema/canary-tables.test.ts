@@ -54,7 +54,7 @@ test("CN02: whatever is held back and released meanwhile, all nodes end with the
       const order = (store: SqliteStore, what: "start" | "release" | "stop", n: number): void => {
         const tables = n % 2 === 0 ? ["kv"] : ["kv", "part"];
         const { ops } = carryOut(store, { order: what, tables, first: ["d", names[n] ?? "d"] });
-        if (ops.length > 0) take(store.schemaChanges.own.orderCanaries(wallMs, ops));
+        if (ops.length > 0) take(store.schemaChanges.own.writeOrders(wallMs, ops));
       };
       try {
         for (const { at, hears, what, n } of steps) {

@@ -523,11 +523,13 @@ export class NetRequests {
   async purge(timeoutMs: number): Promise<MemberErasure[] | null> {
     const { purges } = this.#parts;
     if (purges === undefined || purges.isOff) return null;
-    return await purges.purge(timeoutMs, this.#awaitCommits());
+    return await purges.purge(timeoutMs, this.#recordPurge());
   }
 
-  /** The store reports all earlier commits before it answers. */
-  async #awaitCommits(): Promise<void> {
+  /** Resolves when the replica knows of the request's version, and of all commits before it. */
+  async #recordPurge(): Promise<void> {
+    await this.#parts.store?.call({ type: "requestPurge" });
+    // The store reports all earlier commits before it answers.
     await this.#parts.store?.call({ type: "actorOf", tables: [] });
   }
 

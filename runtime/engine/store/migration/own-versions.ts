@@ -146,8 +146,8 @@ export class OwnVersions {
     return this.commit(wallMs, ops, also);
   }
 
-  /** Commits an operator's orders about canary tables to the cluster's schema. @param ops results of `opOfCanary` */
-  orderCanaries(wallMs: number, ops: readonly Op[]): CommitOutcome {
+  /** Commits an operator's orders, about canary tables or for a purge, to the schema table. */
+  writeOrders(wallMs: number, ops: readonly Op[]): CommitOutcome {
     this.#follower.makeSchemaTable();
     return this.commit(wallMs, ops);
   }

@@ -7,6 +7,7 @@ import { storeError } from "../../../base/sqlite/store-error.ts";
 import type { SqliteStore } from "../../store/sqlite-store.ts";
 import { FileErasure } from "../erase/erase-files.ts";
 import { Erasure, type ErasureStatus } from "../erase/erasure.ts";
+import { HistoryErasure } from "../erase/history-erasure.ts";
 import type { OutcomeTable } from "./outcome-table.ts";
 import { WalUpkeep } from "./wal-upkeep.ts";
 import { thresholds } from "../../../base/process/thresholds.ts";
@@ -44,6 +45,7 @@ export interface ScrubTimes {
 
 export class Maintenance {
   readonly files: FileErasure;
+  readonly history: HistoryErasure;
   readonly #expiry = new ExpiryGuard();
   readonly #store: SqliteStore;
   readonly #wal: WalUpkeep;
@@ -78,6 +80,9 @@ export class Maintenance {
     this.#smallest = { era: store.collection.era, bytes: this.#usedBytes() };
     this.#wal = new WalUpkeep(store.file);
     this.files = new FileErasure(store, outcomes);
+    this.history = new HistoryErasure(store);
+    // A snapshot may have brought a request. It is obeyed before clients write, whose history would go too.
+    this.history.run(false);
     this.#erasure = new Erasure(store, (era) => this.files.step(era));
     this.#path = path;
     this.#outcomes = outcomes;

@@ -184,7 +184,8 @@ export class NodeStore {
   }
 
   get mayCarry(): boolean {
-    return this.sqlite.schemaChanges.mayCarry || this.maintenance.files.awaitsVersions;
+    const { files, history } = this.maintenance;
+    return this.sqlite.schemaChanges.mayCarry || files.awaitsVersions || history.isDue;
   }
 
   /**
@@ -199,7 +200,7 @@ export class NodeStore {
           for (const version of versionsOf(outcome)) versions.push(version);
       }
       const { statements, hiddenCells } = this.maintenance.files;
-      for (const eraser of [statements, hiddenCells]) {
+      for (const eraser of [this.maintenance.history, statements, hiddenCells]) {
         const erased = eraser.isDue ? eraser.write(Date.now()) : null;
         if (erased?.type === "committed") versions.push(...versionsOf(erased));
       }
@@ -428,7 +429,7 @@ export class NodeStore {
     const versions: CommittedVersion[] = [];
     const { news, ...rest } = this.#runAndReport(() => {
       if (ops.length === 0) return;
-      versions.push(...versionsOf(this.sqlite.schemaChanges.own.orderCanaries(Date.now(), ops)));
+      versions.push(...versionsOf(this.sqlite.schemaChanges.own.writeOrders(Date.now(), ops)));
     });
     return { ...rest, news: [...report, ...news], versions };
   }

@@ -336,13 +336,16 @@ export class StoreServer {
           own.length > 0 ? own : ownAbove(store, store.regionalActor, command.regional);
         return { type: "own", chunks, summary: store.summary() };
       }
+      case "requestPurge":
+        maintenance.history.isDue = true;
+        return { type: "done" };
       case "upkeep":
         this.#followMode();
         maintenance.files.othersErasedEra = command.othersErasedEra ?? 0;
         if (command.review === true) maintenance.review();
         return {
           type: "upkeep",
-          whyHistoryStays: command.erasesHistory === true ? eraseHistoryOf(store) : undefined,
+          whyHistoryStays: maintenance.history.run(command.erasesHistory === true),
           more: maintenance.run(Date.now(), command.dirty, command.isCutOff, command.isClockOff),
           purgeable: maintenance.purgeable,
           hasGrown: maintenance.hasGrown(),
@@ -513,16 +516,6 @@ function openSigning(
   const again = new NodeStore({ ...plain, renew: "actor" }, begins, scrub, keptMs);
   bindActor(again.sqlite, path, signing, fresh);
   return { node: again, why: binding.why };
-}
-
-/** @returns why it has failed, if it has */
-function eraseHistoryOf({ engine }: SqliteStore): string | undefined {
-  try {
-    engine.history?.files.erase();
-    return undefined;
-  } catch (error) {
-    return `it cannot delete its history: ${(error as Error).message}`;
-  }
 }
 
 /** Retries while the file is locked: an exiting process may hold the lock for a moment. */

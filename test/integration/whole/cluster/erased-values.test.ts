@@ -238,7 +238,9 @@ test("CT48: the statements are kept for an absent member, until a purge has all 
   onWholeNodes(
     { schema: users, settings: { "db.forget_stopped_after_minutes": 1 } },
     async ([a, b, c]) => {
-      await commit(a, [addUsers], "?wait=all");
+      await commit(c, [addUsers], "?wait=all");
+      const historyOfC = () => readdirSync(`${folderOf(c)}/state.db.history`);
+      const segments = historyOfC();
       await c.stop("SIGTERM");
       await migrateAndClear(a);
       await sleep(70_000);
@@ -248,6 +250,8 @@ test("CT48: the statements are kept for an absent member, until a purge has all 
       expect(await kept()).toMatch(/statements of migration \S+, until 2/);
       await start(c, []);
       await sleep(30_000);
+      // The request has come with the snapshot (CT47).
+      expect(historyOfC().filter((name) => segments.includes(name))).toEqual([]);
       await a.run("purge", "--timeout", "60");
       for (const host of [a, b]) expect(filesWithOthers(folderOf(host), new Set())).toEqual([]);
     },

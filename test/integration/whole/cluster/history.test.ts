@@ -174,3 +174,25 @@ test("patina purge erases the history on all members", () =>
     expect(filesWith("P-4417")).toEqual([]);
     expect(await history({ table: "apps" })).toMatchObject({ transactions: [], complete: false });
   }));
+
+test("CT47: a member that is absent at a purge erases its history when it returns, and only then", () =>
+  run(async () => {
+    const historyWith = (text: string) => filesWith(text).filter((name) => /^\d+$/.test(name));
+    await write(a, "deployer", "UPDATE apps SET note = 'P-5120'");
+    await a.stop("SIGKILL");
+    await sleep(20_000);
+    await patina("purge", "--timeout", "5");
+    // No process remembers the request.
+    await b.stop();
+    b.start();
+    await sleep(10_000);
+    expect(historyWith("P-5120")).toHaveLength(1);
+    a.start();
+    await sleep(15_000);
+    expect(historyWith("P-5120")).toEqual([]);
+    await write(a, "deployer", "UPDATE apps SET note = 'P-6033'");
+    await a.stop();
+    a.start();
+    await sleep(15_000);
+    expect(historyWith("P-6033")).toHaveLength(1);
+  }));

@@ -24,7 +24,7 @@ describe("canary tables", () => {
     first: readonly string[] = [],
   ): readonly Chunk[] => {
     const { ops } = carryOut(store, { order: what, tables: ["KV"], first });
-    const outcome = store.schemaChanges.own.orderCanaries(t0, ops);
+    const outcome = store.schemaChanges.own.writeOrders(t0, ops);
     if (outcome.type === "failed") throw new Error(outcome.error);
     return outcome.chunks;
   };
@@ -85,7 +85,7 @@ describe("canary tables", () => {
   test("CN03: a version with a hold time is applied automatically when it expires, and not before", () => {
     const [a, b] = [open("a"), open("b")];
     const { ops } = carryOut(a, { order: "start", tables: ["kv"], first: ["a"], after: 600 });
-    const started = a.schemaChanges.own.orderCanaries(t0, ops);
+    const started = a.schemaChanges.own.writeOrders(t0, ops);
     if (started.type === "failed") throw new Error(started.error);
     b.receive(t0, started.chunks, []);
     const write = (ms: number, k: string): void => {
@@ -104,7 +104,7 @@ describe("canary tables", () => {
     // An operator who looks closer stops the clock, and starts it again.
     b.receive(t0, order(a, "start", ["a"]), []);
     expect(shown(t0 + 900_000)).toEqual(["x"]);
-    const again = a.schemaChanges.own.orderCanaries(t0 + 900_000, ops);
+    const again = a.schemaChanges.own.writeOrders(t0 + 900_000, ops);
     if (again.type === "committed") b.receive(t0 + 900_000, again.chunks, []);
     expect(shown(t0 + 900_000)).toEqual(["x", "y"]);
     expect(fullState(b)).toEqual(fullState(a));
