@@ -2,7 +2,7 @@
 import type { ActorId } from "../base/ids.ts";
 import { compareHlc, type Hlc } from "../clock/hlc.ts";
 import type { Value } from "../crdt/value.ts";
-import type { VersionSet } from "../sync/version-set.ts";
+import { VersionSet } from "../sync/version-set.ts";
 
 /** The transactions that a revert takes back, and those that it brings back because it reverts their revert. */
 export interface Reversal {
@@ -48,17 +48,31 @@ export class RowWrites {
   readonly all: readonly RowWrite[];
   /** The writes that this revert is asked to take back, or to bring back. */
   readonly asked: readonly RowWrite[];
+  /** The named writes that another revert has taken back in this row, and that stay so. This revert does not record them (UN10). */
+  readonly settled: readonly RowWrite[];
   readonly #asked: Reversal;
   readonly #void = new Set<RowWrite>();
   readonly #takenBack = new Set<RowWrite>();
   readonly #ownTimestamps = new Set<string>();
 
-  constructor(recorded: readonly RowWrite[], asked: Reversal) {
+  /** @param reverted the versions of the earlier reverts that this one reverts */
+  constructor(recorded: readonly RowWrite[], wanted: Reversal, reverted: VersionSet) {
     const writes = withoutLoneReverts(recorded);
     this.all = writes.toSorted(compareWrites);
+    const earlier = writes.flatMap(({ revert }) => revert ?? []).sort((a, b) => a.atMs - b.atMs);
+    const opposed = writes.flatMap(({ actor, version, revert }) =>
+      revert !== undefined && reverted.has(actor, version) ? revert : [],
+    );
+    this.settled = this.all.filter(
+      (write) =>
+        names(wanted, write) &&
+        earlier.findLast((one) => names(one, write))?.undone.has(write.actor, write.version) &&
+        (wanted.undone.has(write.actor, write.version) ||
+          !opposed.some((one) => names(one, write))),
+    );
+    const asked = withoutRedoing(wanted, this.settled);
     this.#asked = asked;
     this.asked = this.all.filter((write) => names(asked, write));
-    const earlier = writes.flatMap(({ revert }) => revert ?? []).sort((a, b) => a.atMs - b.atMs);
     const reversals = [...earlier, asked];
     const arePast = writes.every((write) => !write.revert || precedes(write, this.asked));
     for (const write of writes) {
@@ -94,6 +108,15 @@ export class RowWrites {
     if (!origin || compareHlc(origin.hlc, timestamp) <= 0) return false;
     return !this.#ownTimestamps.has(timestampText({ actor: origin.actor, timestamp: origin.hlc }));
   }
+}
+
+function withoutRedoing(reversal: Reversal, writes: readonly RowWrite[]): Reversal {
+  if (writes.length === 0) return reversal;
+  return { ...reversal, redone: reversal.redone.without(versionsOf(writes)) };
+}
+
+export function versionsOf(writes: readonly Pick<RowWrite, "actor" | "version">[]): VersionSet {
+  return VersionSet.of(writes.map(({ actor, version }) => ({ actor, from: version, to: version })));
 }
 
 /** The history may begin between a write and its revert. That revert then stands for nothing known, and counts like any write. */

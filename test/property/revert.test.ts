@@ -174,6 +174,25 @@ test("UN08: reverting the last transactions gives the rows before them, and reve
   await fc.assert(property, { numRuns: deep(9) });
 });
 
+test("UN10: undoing the last of several overlapping reverts gives the rows before it", async () => {
+  const episodes = fc.array(fc.tuple(anyWrites, node), { minLength: 2, maxLength: 3 });
+  const property = fc.asyncProperty(episodes, async (all) => {
+    using cluster = found();
+    let [before, written] = [rowsOf(cluster), [] as readonly string[]];
+    for (const [writes, operator] of all) {
+      for (const one of writes.slice(0, 4)) {
+        at(cluster, one.node).tryWrite("bad", ...one.sql);
+        cluster.sync();
+      }
+      before = rowsOf(cluster);
+      ({ written } = await at(cluster, operator).revert({ token: "bad" }));
+    }
+    if (written.length > 0) await at(cluster, 0).revert(written);
+    expect(rowsOf(cluster)).toEqual(before);
+  });
+  await fc.assert(property, { numRuns: deep(25) });
+});
+
 test("UN08: each of several accidents is reverted exactly, wherever the examined history begins", async () => {
   const pause = fc.constantFrom(0, 25_000, 40_000, 100_000);
   const writes = fc.array(fc.tuple(anyWrite, pause), { minLength: 1, maxLength: 4 });

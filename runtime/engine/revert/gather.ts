@@ -1,4 +1,5 @@
 /** The first step of a revert: collects from the members' histories the transactions to undo, and the other writes to their rows. */
+import { versionsOf } from "../../../core/revert/row-writes.ts";
 import { VersionSet } from "../../../core/sync/version-set.ts";
 import { TimeSlice } from "../../base/process/time-slice.ts";
 import { plural } from "../../base/plural.ts";
@@ -54,6 +55,8 @@ export interface Selection {
   readonly told: readonly Told[];
   /** The versions to undo, and those to bring back because the revert that undid them is itself being reverted. */
   readonly asked: RevertedRanges;
+  /** The versions among `named` that are reverts. */
+  readonly reverted: RevertedRanges["undone"];
   readonly notes: readonly string[];
 }
 
@@ -101,7 +104,10 @@ export async function select(ask: AskMembers, request: RevertRequest): Promise<S
     discarded === 0 ? [] : undoneText(`${plural(discarded, "transaction")} of ${name}`),
   );
   const asked = { undone: undone.ranges(), redone: redone.ranges() };
-  return { named, told: [...named, ...originals], asked, notes: [...lacking, ...left, ...gone] };
+  const reverts = named.flatMap(transactionsOf).filter((one) => one.reverts !== null);
+  const reverted = versionsOf(reverts).ranges();
+  const notes = [...lacking, ...left, ...gone];
+  return { named, told: [...named, ...originals], asked, reverted, notes };
 }
 
 const undoneText = (what: string): string => `a restore or reseed has undone ${what} already`;
@@ -138,8 +144,7 @@ function move(
 }
 
 function versionsIn(told: readonly Told[]): VersionSet {
-  const all = told.flatMap(transactionsOf).sort((a, b) => a.version - b.version);
-  return VersionSet.of(all.map(({ actor, version }) => ({ actor, from: version, to: version })));
+  return versionsOf(told.flatMap(transactionsOf).sort((a, b) => a.version - b.version));
 }
 
 async function inPeriod(

@@ -48,7 +48,7 @@ export class Revert {
   /** @throws ServiceError */
   async run(): Promise<RevertAnswer> {
     const { askMembers } = this.#host;
-    const { named, told, asked, notes } = await select(askMembers, this.#request);
+    const { named, told, asked, reverted, notes } = await select(askMembers, this.#request);
     const actor = this.#soleActor(told);
     if (actor !== null) return await this.#leaveTo(actor);
     const around = await writesAround(askMembers, told);
@@ -61,6 +61,7 @@ export class Revert {
       ...this.#options,
       type: "rows",
       asked,
+      reverted,
       pages: withoutRepeats([...told, ...around]),
       completeFromMs: completeFromMs(around),
       allowsIncomplete,

@@ -66,6 +66,8 @@ export interface AccountedPeriod {
 export interface RowsJob extends JobOptions {
   readonly type: "rows";
   readonly asked: RevertedRanges;
+  /** The versions of the earlier reverts that it reverts. */
+  readonly reverted: readonly VersionRange[];
   /** The asked transactions, and all others that are known to have written their rows. */
   readonly pages: readonly HistoryPage[];
   /** From this time on, every member has reported all its writes to those rows. Null if there is no such time. */

@@ -66,8 +66,10 @@ export class RevertVersions {
    */
   restore(rows: readonly RowRevert[], isFollowed: boolean): void {
     const groups = new Map<string, { timestamp: Hlc; parts: RowPart[] }>();
-    const add = (timestamp: Hlc, part: RowPart): void => {
-      const name = `${formatHlc(timestamp)} ${this.#engine.actorOf(part.table)}`;
+    const add = ({ settled }: RowRevert, timestamp: Hlc, part: RowPart): void => {
+      // A version names its transactions for all its rows, so rows in which one of them is settled need another version.
+      const others = settled.map(({ actor, version }) => ` ${actor}/${version}`).join("");
+      const name = `${formatHlc(timestamp)} ${this.#engine.actorOf(part.table)}${others}`;
       getOrAdd(groups, name, () => ({ timestamp, parts: [] })).parts.push(part);
     };
     // A delete wins whatever its timestamp, so all can share one.
@@ -76,10 +78,10 @@ export class RevertVersions {
       if (plan.ends.length > 0 && compareHlc(plan.timestamp, last) > 0) last = plan.timestamp;
     for (const row of rows) {
       const { ends, insert, timestamp, cells } = row.plan;
-      if (ends.length > 0) add(last, ending(row));
-      if (insert !== null) add(timestamp, inserting(row, insert));
+      if (ends.length > 0) add(row, last, ending(row));
+      if (insert !== null) add(row, timestamp, inserting(row, insert));
       for (const some of Map.groupBy(cells, (cell) => formatHlc(cell.timestamp)).values())
-        add(some[0]?.timestamp as Hlc, updating(row, some));
+        add(row, some[0]?.timestamp as Hlc, updating(row, some));
     }
     if (groups.size > 1 || (groups.size > 0 && isFollowed)) this.#writer.beginWhole();
     for (const name of [...groups.keys()].sort()) {
@@ -120,12 +122,15 @@ export class RevertVersions {
     return this.#writer.chunks;
   }
 
-  /** Records the revert's own versions in the history. Call in the transaction that stores them. */
-  record({ undone, redone }: Reversal, { token, command }: JobOptions): void {
+  /**
+   * Records the revert's own versions in the history. Call in the transaction that stores them.
+   * @param settled the transactions to name only for the rows in which this revert has changed them
+   */
+  record({ undone, redone }: Reversal, settled: VersionSet, { token, command }: JobOptions): void {
     const { history } = this.#engine;
     if (history === null) return;
     const statements = [{ sql: command, parameters: [] }];
-    const named = new VersionSet();
+    const named = VersionSet.of(settled.ranges());
     for (const version of this.#versions) {
       const [back, again] = [new VersionSet(), new VersionSet()];
       history.begin();
@@ -163,7 +168,7 @@ export class RevertVersions {
   }
 }
 
-function ending({ table, row, plan, asked: reverts, values }: RowRevert): RowPart {
+function ending({ table, row, plan, reverts, values }: RowRevert): RowPart {
   const changes = plan.ends.map((generation) => ({
     table: table.id,
     key: row.key,
@@ -175,14 +180,14 @@ function ending({ table, row, plan, asked: reverts, values }: RowRevert): RowPar
   return { table, row, changes, type: values === null ? "delete" : "update", recorded, reverts };
 }
 
-function inserting({ table, row, asked: reverts }: RowRevert, values: readonly Value[]): RowPart {
+function inserting({ table, row, reverts }: RowRevert, values: readonly Value[]): RowPart {
   const cells = table.rules.dataColumns.map((column, i) => copiedCell(column, values[i] as Value));
   const changes = [{ table: table.id, key: row.key, ...newGeneration, cells }];
   const recorded = { key: row.key, before: [], values };
   return { table, row, changes, type: "insert", recorded, reverts };
 }
 
-function updating({ table, row, asked }: RowRevert, cells: RowRevert["plan"]["cells"]): RowPart {
+function updating({ table, row, reverts }: RowRevert, cells: RowRevert["plan"]["cells"]): RowPart {
   const sent = cells.map(({ column, written }) =>
     copiedCell(table.rules.dataColumns[column] as ColumnSchema, written),
   );
@@ -191,5 +196,5 @@ function updating({ table, row, asked }: RowRevert, cells: RowRevert["plan"]["ce
   for (const { column, value } of cells) values[column] = value;
   const changes = [{ table: table.id, key: row.key, ...generation, cells: sent }];
   const recorded = { key: row.key, before: row.values, values };
-  return { table, row, changes, type: "update", recorded, reverts: asked };
+  return { table, row, changes, type: "update", recorded, reverts };
 }

@@ -3,7 +3,7 @@ import { generationsOf } from "../../../../core/crdt/slots.ts";
 import type { Row } from "../../../../core/crdt/row.ts";
 import type { Value } from "../../../../core/crdt/value.ts";
 import type { RowPlan } from "../../../../core/revert/row-plan.ts";
-import type { RowWrite } from "../../../../core/revert/row-writes.ts";
+import type { RowWrite, RowWrites } from "../../../../core/revert/row-writes.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
 
 export class RowRevert {
@@ -12,22 +12,34 @@ export class RowRevert {
   readonly plan: RowPlan;
   /** The writes to the row that the revert is about. */
   readonly asked: readonly RowWrite[];
+  /** Those that another revert has taken back already. */
+  readonly settled: readonly RowWrite[];
   /** If a transaction has changed the row's key: the row under its other key. Neither is reverted without the other. */
   twin: RowRevert | null = null;
   /** Why the plan is not carried out; null if it is. */
   refusal: string | null = null;
 
-  constructor(table: TablePlan, row: Row, plan: RowPlan, asked: readonly RowWrite[]) {
+  constructor(table: TablePlan, row: Row, plan: RowPlan, { asked, settled }: RowWrites) {
     this.table = table;
     this.row = row;
     this.plan = plan;
     this.asked = asked;
+    this.settled = settled;
   }
 
   /** Whether it writes anything but increments. */
   get writes(): boolean {
     const { ends, insert, cells } = this.plan;
     return this.refusal === null && (ends.length > 0 || insert !== null || cells.length > 0);
+  }
+
+  /**
+   * The writes that return if this revert of the row is reverted. If all are settled and the row still has to change, the other
+   * revert has left something undone, and this one completes it.
+   */
+  get reverts(): readonly RowWrite[] {
+    const own = this.asked.filter((write) => !this.settled.includes(write));
+    return own.length > 0 ? own : this.asked;
   }
 
   /** Whether the row is gone afterwards. */

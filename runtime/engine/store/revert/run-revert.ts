@@ -3,7 +3,7 @@ import type { Value } from "../../../../core/crdt/value.ts";
 import { isClosed, leavingRegion } from "../../../../core/node/region.ts";
 import type { Chunk, CommitOutcome } from "../../../../core/node/store.ts";
 import { planRow } from "../../../../core/revert/row-plan.ts";
-import { type Reversal, RowWrites } from "../../../../core/revert/row-writes.ts";
+import { type Reversal, RowWrites, versionsOf } from "../../../../core/revert/row-writes.ts";
 import { VersionSet } from "../../../../core/sync/version-set.ts";
 import type { Row } from "../../../../core/crdt/row.ts";
 import { encodeKeyText } from "../../../../core/crdt/key.ts";
@@ -74,6 +74,8 @@ class Revert {
   readonly #own: OwnIncrements;
   readonly #versions: RevertVersions;
   readonly #others: ActorsIncrement[] = [];
+  /** The transactions that another revert has taken back in some row. */
+  readonly #settled = new VersionSet();
   #rows: readonly RowRevert[] = [];
   #asked: Reversal = { undone: new VersionSet(), redone: new VersionSet() };
 
@@ -90,14 +92,17 @@ class Revert {
     if (job.accounted !== null) checkAccounted(this.#engine, job.accounted);
     const asked = reversalOf(job.asked);
     this.#asked = asked;
+    const reverted = VersionSet.of(job.reverted);
     this.#rows = [...writtenRows(this.#engine, job, asked)].flatMap(([table, written]) => {
       const found = [...written.values()];
       const stored = this.#read(table, found);
       const refusalOf = this.#refusalsIn(table);
-      const rows = found.map(({ key, writes: all }, i) => {
-        const [row, writes] = [stored[i] as Row, new RowWrites(all, asked)];
+      const rows = found.flatMap(({ key, writes: all }, i) => {
+        const [row, writes] = [stored[i] as Row, new RowWrites(all, asked, reverted)];
+        for (const range of versionsOf(writes.settled).ranges()) this.#settled.add(range);
+        if (writes.asked.length === 0) return [];
         const plan = planRow(table.rules, row, writes, job.completeFromMs ?? Infinity);
-        const revert = new RowRevert(table, row, plan, writes.asked);
+        const revert = new RowRevert(table, row, plan, writes);
         revert.refusal = refusalOf(key);
         return revert;
       });
@@ -195,7 +200,7 @@ class Revert {
   /** Call in the transaction that stores the versions. */
   note(): void {
     this.#own.mark(this.#wallMs, this.#job.historyFromMs);
-    this.#versions.record(this.#asked, this.#job);
+    this.#versions.record(this.#asked, this.#settled, this.#job);
   }
 
   report(): JobReport {

@@ -44,6 +44,41 @@ test("UN01: a value that was reverted does not return when the write after it is
   expect(a.rows(all)).toEqual([[1, "good", 0]]);
 });
 
+test.each([
+  ["UPDATE t SET v = 'first' WHERE id = 1", "UPDATE t SET v = 'second' WHERE id = 2"],
+  ["UPDATE t SET v = 'first'", "UPDATE t SET n = n + 5"],
+  ["UPDATE t SET n = n + 5", "UPDATE t SET v = 'second', n = n + 1"],
+  ["DELETE FROM t WHERE id = 1", "UPDATE t SET v = 'second'"],
+  ["INSERT INTO t (id) VALUES (3)", "DELETE FROM t"],
+])("UN10: undoing a revert leaves what an earlier one has undone: %s; %s", async (one, two) => {
+  const { a, b } = start(simple);
+  a.write("app", "INSERT INTO t (id, v) VALUES (1, 'one'), (2, 'two')");
+  const good = a.rows(all);
+  a.write("bad", one);
+  await a.revert({ token: "bad" });
+  b.write("bad", two);
+  const before = a.rows(all);
+  const { written } = await a.revert({ token: "bad" });
+  expect(b.rows(all)).toEqual(good);
+  const undo = await b.revert(written);
+  expect(b.rows(all)).toEqual(before);
+  await a.revert(undo.written);
+  expect(b.rows(all)).toEqual(good);
+});
+
+test("UN10: so it does if the two have reverted different rows of one transaction", async () => {
+  const { a } = start("CREATE TABLE t (id INTEGER PRIMARY KEY, v TEXT UNIQUE)");
+  a.write("app", "INSERT INTO t VALUES (1, 'one'), (2, 'two')");
+  const bad = a.write("bad", "UPDATE t SET v = 'bad' || id");
+  a.write("app", "INSERT INTO t VALUES (3, 'two')");
+  await a.revert([bad]);
+  a.write("app", "DELETE FROM t WHERE id = 3");
+  const { written } = await a.revert([bad]);
+  expect(a.rows(all).flat()).toEqual([1, "one", 2, "two"]);
+  await a.revert(written);
+  expect(a.rows(all).flat()).toEqual([1, "one", 2, "bad2"]);
+});
+
 test("UN05: a deleted row returns with the writes that were on their way, and no trigger fires", async () => {
   const { cluster, a, b } = start(`${simple}; CREATE TABLE log (id INTEGER PRIMARY KEY, what TEXT);
     CREATE TRIGGER added AFTER INSERT ON t BEGIN INSERT INTO log VALUES (NULL, 'added'); END;
