@@ -135,19 +135,12 @@ async function tcp(probe: Of<"tcp">, signal: AbortSignal): Promise<ProbeResult> 
   return { status: "passing", output: `${labelOf(probe)}: Success` };
 }
 
-/** The check's headers may hold credentials. Another host gets none of them, and another port not the usual ones. */
-function headersFor(probe: Of<"http">, url: URL): Record<string, string | string[]> {
-  const { origin, hostname, protocol } = new URL(probe.url);
-  if (url.hostname !== hostname || (protocol === "https:" && url.protocol !== protocol)) return {};
+function headersOf({ headers }: Of<"http">): Record<string, string | string[]> {
   return Object.fromEntries(
-    Object.entries(probe.headers)
-      .filter(
-        ([name]) => url.origin === origin || !/^host$|auth|cookie|token|key|secret/i.test(name),
-      )
-      .map(([name, values]) => [
-        name.toLowerCase(),
-        values.length > 1 ? [...values] : (values[0] ?? ""),
-      ]),
+    Object.entries(headers).map(([name, values]) => [
+      name.toLowerCase(),
+      values.length > 1 ? [...values] : (values[0] ?? ""),
+    ]),
   );
 }
 
@@ -163,6 +156,7 @@ async function http(
 ): Promise<ProbeResult> {
   let { method, body } = probe;
   let url = new URL(probe.url);
+  let given = headersOf(probe);
   for (let redirects = 0; redirects <= maxRedirects; redirects++) {
     const isTls = url.protocol === "https:";
     const socket = await connect(
@@ -176,7 +170,7 @@ async function http(
       host: url.host,
       "user-agent": "Patina Health Check",
       accept: "text/plain, text/*, */*",
-      ...headersFor(probe, url),
+      ...given,
       ...length,
     };
     const request = httpRequest(url, {
@@ -214,9 +208,12 @@ async function http(
       return progress.after(progress.verdict);
     }
     socket.destroy();
+    const { origin } = url;
     url = new URL(location, url);
     if (!/^https?:$/.test(url.protocol))
       throw new Error(`redirected to a URL that is not HTTP: ${url.protocol}`);
+    // Any header, and the body, may hold credentials.
+    if (url.origin !== origin) [given, body] = [{}, ""];
     if (code < 307 && method !== "HEAD") [method, body] = ["GET", ""];
   }
   throw new Error(`stopped after ${maxRedirects} redirects`);

@@ -114,13 +114,20 @@ test.each([
   ]);
 });
 
-test("a header's values are sent as lines, also after a redirect to another port", async () => {
-  const echo = createServer(({ headersDistinct }, response) =>
-    response.end(JSON.stringify(headersDistinct["a"])),
-  );
-  const to = encodeURIComponent(`http://${await listening(echo)}`);
-  const http = `http://${await listening(createServer(answer))}/to/${to}`;
-  expect((await probe({ http, header: { A: ["1", "2"] } })).output).toContain('["1","2"]');
+test("a check's headers and body follow a redirect only within their origin", async () => {
+  const serve = () =>
+    createServer(async (request, response) => {
+      const [to, body] = [request.url?.split("/to/")[1], await text(request)];
+      if (to !== undefined) response.writeHead(307, { location: decodeURIComponent(to) });
+      response.end(JSON.stringify([request.headersDistinct["a"], body]));
+    });
+  const [own, other] = [await listening(serve()), await listening(serve())];
+  const sentTo = async (target: string): Promise<string> => {
+    const http = `http://${own}/to/${encodeURIComponent(`http://${target}/`)}`;
+    return (await probe({ http, method: "POST", header: { A: ["1", "2"] }, body: "b" })).output;
+  };
+  expect(await sentTo(own)).toContain('[["1","2"],"b"]');
+  expect(await sentTo(other)).toContain('[null,""]');
 });
 
 test("HTTPS and TCP checks verify the certificate unless they are told not to", async () => {
