@@ -12,7 +12,7 @@ import {
   type Result,
 } from "./commands.ts";
 import { limits } from "./config.ts";
-import { holdersOf, isGrant, locksOf } from "./holders.ts";
+import { holdersOf, isGrant, isGuarded, locksOf } from "./holders.ts";
 import { LockWrites } from "./lock-writes.ts";
 import type { Context } from "./messages.ts";
 import { obstacle, perform } from "./operations.ts";
@@ -253,14 +253,18 @@ export class Executor {
   #transact(operations: readonly Operation[], maxBytes: number): Result {
     const failed: { at: number; reason: Reason }[] = [];
     const answers: Entry[][] = [];
+    /** The keys whose holder the transaction has named. */
+    const checked = new Set<string>();
     let bytes = 0;
     for (const [at, operation] of operations.entries()) {
       const reason = obstacle(this.#state, operation);
       if (reason !== null) failed.push({ at, reason });
       else if (bytes <= maxBytes) {
-        const entries = perform(this.#state, operation, this.index + 1, (change) =>
-          this.#write(change),
-        );
+        if (operation.verb === "check-session") checked.add(operation.key);
+        const entries = perform(this.#state, operation, this.index + 1, (change) => {
+          if (!checked.has(change.name)) this.#delayIfBroken(change);
+          this.#write(change);
+        });
         answers.push(entries);
         bytes += sum(entries, entryBytes);
       }
@@ -273,6 +277,15 @@ export class Executor {
       index: this.index + Math.sign(this.#undo.length),
       entries: answers.flat(),
     };
+  }
+
+  /** Starts the lock delay if the change takes a key from a guarded session (AG32). */
+  #delayIfBroken(change: Change): void {
+    const { key, session } = this.#state.tables;
+    const holder = key.get(change.name)?.session ?? "";
+    if (change.table !== "key" || change.value?.session === holder || !isGuarded(holder)) return;
+    const delayMs = session.get(holder)?.lockDelayMs ?? 0;
+    if (delayMs > 0) this.#write({ table: "delay", name: change.name, value: delayMs });
   }
 
   #find(id: string): Session[] {

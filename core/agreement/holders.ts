@@ -21,6 +21,13 @@ function listedIn(key: string, value: Uint8Array | undefined): string[] {
   return text.match(sessionIds) ?? [];
 }
 
+/**
+ * The holder of a *guarded* session counts on its lock until its own clock says otherwise, so only it may free the lock at once (AG32).
+ * Such a session has a UUID of version 8, which voters of every release keep, while Consul's API issues those of version 4.
+ */
+export const guardedSessionId = (uuid: string): string => `${uuid.slice(0, 14)}8${uuid.slice(15)}`;
+export const isGuarded = (session: string): boolean => /^[\da-f]{8}-[\da-f]{4}-8/.test(session);
+
 /** A contender's key is named after its session. It only shows that the contender lives. */
 const isContender = (key: string, session: string): boolean => key.endsWith(`/${session}`);
 

@@ -27,15 +27,16 @@ test("a holder learns that its key or session is gone, and a failed acquire leav
   expect((await keys.get("kv/locks/a?raw")).text).toBe("me");
   await keys.send("DELETE", "kv/locks/a");
   await lossOf(deleted).toContain("its key was deleted");
-  const destroyed = await client.lock("a", tryOnce);
+  await expect(client.lock("a", tryOnce)).rejects.toMatchObject({ code: "timeout" });
+  const destroyed = await client.lock("z", tryOnce);
   await deleted.release();
-  expect((await keys.get("kv/locks/a")).status).toBe(200);
+  expect((await keys.get("kv/locks/z")).status).toBe(200);
   expect(await sessions()).toMatchObject([{ Node: "n0", Behavior: "delete" }]);
   await keys.put(`session/destroy/${(await sessions())[0]?.ID}`);
   await lossOf(destroyed).toContain("its session has ended");
-  await expect(client.lock("a", { wait: 0.5 })).rejects.toMatchObject({ code: "timeout" });
+  await expect(client.lock("z", { wait: 0.5 })).rejects.toMatchObject({ code: "timeout" });
   const signal = AbortSignal.timeout(2000);
-  await expect(client.lock("a", { signal })).rejects.toMatchObject({ name: "TimeoutError" });
+  await expect(client.lock("z", { signal })).rejects.toMatchObject({ name: "TimeoutError" });
 
   let [acquires, toLose] = [0, 2];
   const lossy = clientAt(api, {

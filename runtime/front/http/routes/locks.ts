@@ -7,6 +7,7 @@ import { randomUUID } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import * as v from "valibot";
 import { type Command, type Failure, type Result } from "../../../../core/agreement/commands.ts";
+import { guardedSessionId } from "../../../../core/agreement/holders.ts";
 import type { ActorId } from "../../../../core/base/ids.ts";
 import {
   type LockAction,
@@ -118,7 +119,7 @@ export async function locks(
 
 /**
  * A session lasts for twice its `ttlMs`, which is the lock's TTL. The second TTL is a lock delay, so that the holder has
- * time to stop also if somebody destroys the session.
+ * time to stop also if somebody destroys the session or deletes the key.
  */
 async function open(
   ask: Ask,
@@ -129,7 +130,7 @@ async function open(
   // Consul's API expects these beside the owner.
   const details = { Name: "", TTL: `${ttlMs / 1000}s`, NodeChecks: [], ServiceChecks: null };
   const session = {
-    id: randomUUID(),
+    id: guardedSessionId(randomUUID()),
     node,
     ttlMs,
     lockDelayMs: 2 * ttlMs,
@@ -198,7 +199,7 @@ async function release(
   { name, session }: v.InferOutput<typeof lockBody>,
 ): Promise<object> {
   const key = prefix + name;
-  // The key goes first, or the end of the session would start a lock delay.
+  // The key goes first, and with its holder named. Otherwise a lock delay would start.
   await ask({
     op: "txn",
     operations: [

@@ -41,3 +41,22 @@ test("holders take turns with rising tokens; when the leader hangs, only a holde
       /no leader|unknown|did not answer/,
     );
   }));
+
+test.each(["DELETE kv/locks/job", "DELETE kv/locks/?recurse", "PUT kv/locks/job?release=SESSION"])(
+  "AG32: a holder that hears nothing has stopped before the next one starts, after %s",
+  (request) =>
+    simulated(async () => {
+      const { cluster, leader } = await startedGroup();
+      const at = await leader();
+      const [hung, other] = [cluster.node((at + 1) % 3), cluster.node(at)];
+      const { signal } = await cluster.client(hung).lock("job", { ttl: 8 });
+      hung.host.agent?.kill("SIGSTOP");
+      const [{ Session }] = (await other.host.consul("GET", "/v1/kv/locks/job")).json;
+      const [method = "", path = ""] = request.replace("SESSION", Session).split(" ");
+      expect((await other.host.consul(method, `/v1/${path}`)).json).toBe(true);
+      const next = await cluster.client(other).lock("job");
+      expect(signal.aborted).toBe(true);
+      await next.release();
+      await cluster.client(other).lock("job", tryOnce);
+    }),
+);
