@@ -13,7 +13,7 @@ import { externalAddress } from "../engine/joining/own-address.ts";
 import { endsWithin } from "../base/process/ends-within.ts";
 import { TokenUseFile } from "./token-use-file.ts";
 import { NodeCertificates } from "./node-certificates.ts";
-import { openCatalog } from "./node-catalog.ts";
+import { leaveCatalog, openCatalog } from "./node-catalog.ts";
 import { type AdminSocket, startAdminSocket } from "../front/admin/admin-socket.ts";
 import { ContinuousBackup } from "../engine/backup/continuous.ts";
 import { type BoundAddresses, FrontEnds } from "../front/common/running-front-ends.ts";
@@ -229,6 +229,7 @@ async function start(options: StartOptions, rebuilds: number): Promise<StartedAg
     await node.stop(0);
     throw error;
   }
+  const endLeaving = leaveCatalog(config, node, started, log);
   const api = fronts.running(httpApi);
   const workers = api?.workers ?? null;
   if (workers !== null) node.joinWorkers(workers);
@@ -271,6 +272,7 @@ async function start(options: StartOptions, rebuilds: number): Promise<StartedAg
       node.announceStop();
       clearInterval(expiry);
       endWatch();
+      endLeaving();
       certificates.close();
       guard.stop();
       backups?.close();

@@ -22,19 +22,11 @@ import { bound } from "../../service/query-rules.ts";
 import { statementOf } from "../../store/schema/constraints.ts";
 import { type TablesUsed, tablesUsed } from "../../../base/sqlite/analysis/opened-tables.ts";
 import { explain } from "../../../base/sqlite/analysis/bytecode.ts";
+import { catalogTables } from "../../../../core/catalog/tables.ts";
 import { idOf } from "../../../../core/crdt/schema.ts";
 import { outlineUpdates, outlineWrite } from "../../../../core/sql/outline-write.ts";
 import { isLockTable } from "../../service/migration-lock/history-tables.ts";
 import { wordsOf } from "../../../../core/sql/token-lists.ts";
-
-/** The replicated tables that the nodes themselves write for service discovery. */
-const catalogTables = [
-  "catalog_nodes",
-  "catalog_instances",
-  "catalog_checks",
-  "catalog_removals",
-  "catalog_absences",
-];
 
 /** If a client sends more statements than this for one table, it is assumed to compute the values itself. */
 const maxRepeated = 32;

@@ -85,3 +85,18 @@ test("CA03: SQL cannot take a registered check from its instance, but a deregist
     await owner.end("SIGKILL");
     await health().toBe("");
   }));
+
+test("CA15: a node that restarts without the catalog leaves it, until it has the catalog again", () =>
+  simulated(async () => {
+    const cluster = await startedCluster({ nodes: 2, settings: { "catalog.enabled": true } });
+    const health = () =>
+      poll(async () => (await cluster.node(0).rows("SELECT id, state FROM catalog_health")).join());
+    await cluster.client(cluster.node(1)).changeServices("register", { service: { name: "a" } });
+    await health().toBe("a,passing");
+    await cluster.node(1).end("SIGTERM");
+    await cluster.start(1, ["--set", "catalog.enabled=false"]);
+    await health().toBe("");
+    await cluster.node(1).end("SIGTERM");
+    await cluster.start(1);
+    await health().toBe("a,passing");
+  }));
