@@ -15,6 +15,8 @@ const farMs = defaultDriftMs + 1000;
 const fewPeers = 3;
 const manyPeers = 30;
 const roundMs = 2000;
+/** The longest time for a decision: two rounds in which a peer does not answer, each ended by a tick. */
+export const maxDecidingMs = 2 * (roundMs + 1000);
 /** The time between rounds while nothing is amiss. A jump of this node's clock begins one at once. */
 const pauseMs = 60_000;
 
@@ -55,6 +57,8 @@ export class PeerClocks {
   #lastAsked = 0;
   #dueMs = 0;
   #isInDoubt = false;
+  /** Whether a round has judged the clock since its last jump, and since more peers have appeared. */
+  #isDecided = false;
   #offset: ClockOffset | null = null;
 
   constructor(host: PeerClocksHost) {
@@ -64,6 +68,13 @@ export class PeerClocks {
   /** Null unless most peers agree on another time. */
   get offset(): ClockOffset | null {
     return this.#offset;
+  }
+
+  /** Whether peers are being asked about a clock that none has judged yet. A node without peers asks nobody. */
+  get isDeciding(): boolean {
+    return (
+      !this.#isDecided && (this.#round === null ? this.#isInDoubt : this.#round.asked.size > 0)
+    );
   }
 
   /** Call about once a second. */
@@ -77,6 +88,7 @@ export class PeerClocks {
   membersChanged(now: Clocks): void {
     if (this.#lastAsked >= fewPeers || this.#host.peers().length <= this.#lastAsked) return;
     this.#noticeJump(now);
+    this.#isDecided = false;
     this.#begin(now);
   }
 
@@ -100,6 +112,7 @@ export class PeerClocks {
   #noticeJump({ monoMs, wallMs }: Clocks): void {
     if (!this.#jumps.hasJumped(monoMs, wallMs)) return;
     this.#round = this.#offset = null;
+    this.#isDecided = false;
     this.#dueMs = monoMs;
   }
 
@@ -124,6 +137,7 @@ export class PeerClocks {
     // A peer that does not answer, as those of earlier releases do not, counts for this node's clock.
     this.#isInDoubt = agreed.length > asked.size / 2;
     this.#dueMs = beganMs + (this.#isInDoubt ? roundMs : pauseMs);
+    this.#isDecided ||= decides || !this.#isInDoubt;
     if (!this.#isInDoubt) this.#offset = null;
     else if (decides) {
       const isOutvoted = agreed.length > (asked.size + 1) / 2 && this.#host.reachesMajority();

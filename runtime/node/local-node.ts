@@ -170,7 +170,10 @@ export class LocalNode implements NodeService {
       else if (this.#state.needsRebuild) throw new ServiceError("shutting_down", needsRebuild);
     }
     const isByClient = request.isOwn !== true && request.writesMirror !== true;
-    if (isByClient && request.replay?.onlyReads !== true) this.#state.refuseIfClockIsWrong();
+    if (isByClient && request.replay?.onlyReads !== true) {
+      if (this.#parts.clock.pending() === null) this.#state.refuseIfClockIsWrong();
+      else await this.#admitWrite(request.timeoutMs, request.withdrawal);
+    }
     const result = await (request.replay?.onlyReads === true
       ? this.#parts.readers.rehearse(request, request.replay)
       : this.migrationLock.fences.transact(request));
@@ -189,6 +192,18 @@ export class LocalNode implements NodeService {
       await this.#parts.schemas.changed(result.schema ?? this.schema());
     this.#parts.health.transacted(result);
     return result;
+  }
+
+  /** Waits until the node is ready, and the peers have judged its clock. @throws ServiceError if it takes no writes */
+  async #admitWrite(...limits: Parameters<Gate["pass"]>): Promise<void> {
+    await this.#gate.pass(...limits);
+    const check = this.#parts.clock.pending();
+    if (check !== null) {
+      await check;
+      // The node may have begun to stop meanwhile.
+      await this.#gate.pass(...limits);
+    }
+    this.#state.refuseIfClockIsWrong();
   }
 
   queryNow(statement: Statement, schemaVersion?: number): WholeResult | null {
@@ -278,10 +293,7 @@ export class LocalNode implements NodeService {
         name: this.#options.net.name,
         path: this.#options.net.db.path,
         region: () => this.region,
-        mayWrite: async () => {
-          await this.#gate.pass();
-          this.#state.refuseIfClockIsWrong();
-        },
+        mayWrite: () => this.#admitWrite(),
         wrote: () => this.#parts.carryAllWrites(),
       }),
     ));
@@ -410,10 +422,7 @@ export class LocalNode implements NodeService {
 
   readonly planSchema: NodeService["planSchema"] = (schema) => this.#parts.schemas.plan(schema);
   readonly operate: NodeService["operate"] = async (command) => {
-    if (command.type !== "retryVersions") {
-      await this.#gate.pass();
-      this.#state.refuseIfClockIsWrong();
-    }
+    if (command.type !== "retryVersions") await this.#admitWrite();
     const done = await this.#parts.schemas.operate(command);
     await this.#parts.carryAllWrites();
     return done;

@@ -186,6 +186,8 @@ export type NetReport =
       readonly isComplete: boolean;
       /** Why the node must not serve, if the cluster was reset to a backup without it; otherwise null. */
       readonly missedReseed: string | null;
+      /** Whether the peers have yet to say if this host's clock is right. */
+      readonly isClockDeciding: boolean;
     }
   /** Asks for a copy of the database in this new file. */
   | { readonly type: "makeSnapshot"; readonly path: string }

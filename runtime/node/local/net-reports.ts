@@ -35,6 +35,7 @@ export function takeReport(node: LocalNode, parts: NodeParts, report: NetReport)
     case "joining":
       state.isComplete = report.isComplete;
       parts.agreement.missedReseed = report.missedReseed;
+      if (report.why === null && report.isClockDeciding) parts.clock.begin();
       parts.gate.follow(report.state);
       if (report.why === null) {
         state.join.resolve();

@@ -25,6 +25,7 @@ import { Notes } from "../../engine/catalog/unstored/notes.ts";
 import { DamageWatch } from "../damage-watch.ts";
 import type { LocalNode } from "../local-node.ts";
 import type { LocalNodeOptions } from "./options.ts";
+import { ClockCheck } from "./clock-check.ts";
 import { ReportedState } from "./reported-state.ts";
 import { takeReport } from "./net-reports.ts";
 
@@ -52,6 +53,7 @@ export class NodeParts {
   readonly beganMs = machineMs();
   readonly state: ReportedState;
   readonly gate = new Gate();
+  readonly clock = new ClockCheck(() => this.net.call("clockDecided"));
   readonly members = new MemberList();
   readonly commits = new RecentCommits();
   /** `notes` and `overlay` carry and show row values that no file has yet, so the catalog's answers never wait for a writer. */

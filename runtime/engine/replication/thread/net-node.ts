@@ -246,6 +246,7 @@ export class NetNode {
       expiresMs: () => this.#certificates.expiresMs,
       exclusion: this.#parts.decrees ?? null,
       policyFault: () => this.#requests.quarantined.policyFault,
+      isClockDeciding: () => this.#requests.clocks.isDeciding,
       host: this.#parts.host,
       reports: this.#reports,
     });

@@ -515,6 +515,10 @@ export class NetRequests {
     );
   }
 
+  clockDecided(): Promise<void> {
+    return this.clocks.decided();
+  }
+
   awaitedMembers(): AwaitedMember[] {
     return this.#parts.host?.replica.awaitedMembers(readClocks()) ?? [];
   }

@@ -1,10 +1,10 @@
 /** Problems with a wrong clock, and with a slow machine or network. */
 import { expect, test } from "vitest";
 import { kvSchema as schema } from "../../../support/kv-schema.ts";
-import { delay, onWholeNodes, sleep } from "../../../support/whole-cluster.ts";
+import { delay, onWholeNodes, partition, sleep } from "../../../support/whole-cluster.ts";
 import { eachLine } from "../../../support/whole/fetch.ts";
 import { poll } from "../../../support/whole/poll.ts";
-import { commit } from "../../../support/whole/steps.ts";
+import { commit, start } from "../../../support/whole/steps.ts";
 import { listNothing, lists } from "./listed.ts";
 
 const insert = ["INSERT INTO kv VALUES (random(), 'v')"];
@@ -26,6 +26,33 @@ test("HL11: a node reports its wrong clock and refuses writes, until the clock i
       await commit(c, insert);
       await listNothing(c);
     }
+  }));
+
+test("HL14: a write right after a jump waits for the peers, and a node that is cut off still takes it", () =>
+  onWholeNodes({ schema }, async ([a, b, c]) => {
+    c.machine.clock.jump(600_000);
+    expect(await c.write(insert)).toMatchObject({ status: 503 });
+    c.machine.clock.jump(-600_000);
+    await commit(c, insert);
+    partition([a, b], [c]);
+    c.machine.clock.jump(600_000);
+    await commit(c, insert);
+    await c.stop();
+    await start(c, []);
+    await commit(c, insert);
+  }));
+
+test("HL14: so does the first write after a start, if a peer is slow to answer", () =>
+  onWholeNodes({ hosts: 5, schema }, async ([a, b]) => {
+    await a.stop();
+    a.machine.clock.jump(600_000);
+    delay(b, a, () => 1500);
+    a.start();
+    const statusOf = async () => (await a.write(insert)).status;
+    let status = 0;
+    while (status === 0) status = await sleep(20).then(statusOf);
+    expect(status).toBe(503);
+    expect(await a.rows("SELECT count(*) FROM kv")).toEqual([[0]]);
   }));
 
 test("HL10, HL11: both of two nodes take writes under a wrong clock, and the later write wins once it is set", () =>

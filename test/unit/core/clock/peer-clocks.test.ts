@@ -46,7 +46,7 @@ function among(peers: readonly Peer[], ownOffMs: number) {
     }
     return clocks.offset;
   };
-  return { world, pass };
+  return { world, pass, clocks };
 }
 
 function offBy(...errors: (number | null)[]): Peer[] {
@@ -65,6 +65,18 @@ test.each([
 ] as const)("HL11: a node that is an hour ahead and %s", (_, errors, isOutvoted) => {
   const offset = among(offBy(...errors), hourMs).pass(5000);
   expect(offset?.isOutvoted ?? null).toBe(isOutvoted);
+});
+
+test.each([
+  ["no peer", [], 0],
+  ["slow peers", Array.from({ length: 9 }, () => ({ offMs: 0, backMs: 500 })), 1000],
+  ["silent peers", offBy(null, null), 2000],
+])("HL14: with %s, a node that starts under a wrong clock decides in time", (_, peers, ms) => {
+  const { world, pass, clocks } = among(peers, hourMs);
+  do pass(100);
+  while (clocks.isDeciding && world.monoMs < 10_000);
+  expect(world.monoMs - 100).toBe(ms);
+  expect(clocks.offset !== null).toBe(peers.length === 9);
 });
 
 test("HL11: a node without a majority is not outvoted", () => {

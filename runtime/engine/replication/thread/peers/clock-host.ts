@@ -10,6 +10,7 @@ export class ClockHost {
   readonly #reports: NodeParts["reports"];
   readonly #machine: PeerClocks;
   #reported: ClockOffset | null = null;
+  readonly #waiting: (() => void)[] = [];
 
   constructor(parts: NodeParts, reachesMajority: () => boolean) {
     this.#reports = parts.reports;
@@ -22,6 +23,18 @@ export class ClockHost {
 
   get isOff(): boolean {
     return this.#machine.offset !== null;
+  }
+
+  get isDeciding(): boolean {
+    return this.#machine.isDeciding;
+  }
+
+  /** Looks for a jump now. Resolves once the peers' verdict on the clock is reported, or there can be none. */
+  decided(): Promise<void> {
+    return new Promise((resolve) => {
+      this.#waiting.push(resolve);
+      this.tick();
+    });
   }
 
   tick(): void {
@@ -43,6 +56,11 @@ export class ClockHost {
   }
 
   #report(): void {
+    this.#reportOffset();
+    if (!this.isDeciding) for (const resolve of this.#waiting.splice(0)) resolve();
+  }
+
+  #reportOffset(): void {
     const [before, { offset }] = [this.#reported, this.#machine];
     if (offset === before) return;
     this.#reported = offset;

@@ -35,6 +35,8 @@ export interface LifeCycleHostOptions {
   readonly exclusion: Pick<DecreeHost, "whyExcluded" | "toSave" | "recall"> | null;
   /** Why the node's merge policies keep versions in quarantine; null if they do not. */
   readonly policyFault: () => string | null;
+  /** Whether the peers have yet to say if this host's clock is right. */
+  readonly isClockDeciding: () => boolean;
   readonly host: ReplicaHost;
   readonly admission: Admission;
   readonly lineage: SavedLineage | null;
@@ -330,6 +332,7 @@ export class LifeCycleHost {
       state,
       isComplete,
       missedReseed,
+      isClockDeciding: this.#options.isClockDeciding(),
     });
   }
 
