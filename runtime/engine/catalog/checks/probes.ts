@@ -16,6 +16,7 @@ import { maxTimerMs } from "../definitions/fields.ts";
 import { splitTarget } from "../definitions/parse.ts";
 import type { Probe, ProbeTls } from "../own/definitions.ts";
 import type { Status } from "../records.ts";
+import { whyUnstarted } from "./unstarted-program.ts";
 
 export type RepeatedProbe = Extract<Probe, { intervalMs: number }>;
 type Of<Type> = Extract<Probe, { type: Type }>;
@@ -271,7 +272,9 @@ async function script(
   });
   for (const stream of [child.stdout, child.stderr])
     stream.on("data", (chunk: Buffer) => progress.add(chunk));
-  const [code] = await once(child, "close");
+  const [code] = await once(child, "close").catch((error: NodeJS.ErrnoException) => {
+    throw new Error(whyUnstarted(program, error));
+  });
   return {
     status: code === 0 ? "passing" : code === 1 ? "warning" : "critical",
     output: progress.bytes.toString(),

@@ -1,8 +1,10 @@
 import { once } from "node:events";
+import { writeFileSync } from "node:fs";
 import { createServer, type RequestListener } from "node:http";
 import { createServer as createHttp2Server } from "node:http2";
 import { createServer as createHttpsServer } from "node:https";
 import { type AddressInfo, createServer as createTcpServer, type Server } from "node:net";
+import { join } from "node:path";
 import { buffer, text } from "node:stream/consumers";
 import { expect, onTestFinished, test } from "vitest";
 import { runProbe } from "../../../../../../runtime/engine/catalog/checks/probes.ts";
@@ -12,6 +14,7 @@ import {
   makeAuthority,
   makeNodeCertificate,
 } from "../../../../../../runtime/engine/security/certificates.ts";
+import { testFolder } from "../../../../../support/folders.ts";
 import { needsUnix } from "../../../../../support/needs.ts";
 
 async function listening(server: Server) {
@@ -188,4 +191,17 @@ test("a script goes by its exit code, and is killed at its timeout", needsUnix, 
     .poll(async () => (await sh("echo begun; sleep 60", { timeout: "300ms" })).output)
     .toContain("ms\nbegun");
   expect((await probe({ args: ["no-such-program"], timeout: "1s" })).output).toContain("ENOENT");
+});
+
+test("a script that does not start says what to change", needsUnix, async () => {
+  const script = (name: string, contents: string, mode: number): string => {
+    const path = join(testFolder(), name);
+    writeFileSync(path, contents, { mode });
+    return path;
+  };
+  const outputOf = async (program: string) => (await probe({ args: [program] })).output;
+  expect(await outputOf(script("crlf", "#!/bin/sh\r\n", 0o755))).toContain("Windows line endings");
+  expect(await outputOf(script("closed", "#!/bin/sh\n", 0o644))).toContain("check its mode");
+  expect(await outputOf("pgrep nginx")).toContain("each argument");
+  expect(await outputOf("/no/such/program")).toContain("no such program");
 });
