@@ -71,7 +71,7 @@ export function fromEnvironment(
     if (!name.startsWith(envPrefix) || text === undefined) continue;
     const key = name.slice(envPrefix.length).toLowerCase().replaceAll("__", ".");
     const setting = settingOf(key, name, complaints);
-    if (setting === null) continue;
+    if (setting === null || isQuoted(key, text, name, complaints)) continue;
     given.push({ key, value: fromText(setting, text), origin: name, folder, file: null });
   }
   return given.sort((a, b) => (a.key < b.key ? -1 : 1));
@@ -91,7 +91,7 @@ export function fromFlags(
     }
     const key = text.slice(0, at).trim();
     const setting = settingOf(key, "--set", complaints);
-    if (setting === null) return [];
+    if (setting === null || isQuoted(key, text.slice(at + 1), "--set", complaints)) return [];
     const value = fromText(setting, text.slice(at + 1));
     return [{ key, value, origin: "--set", folder, file: null }];
   });
@@ -102,6 +102,14 @@ function settingOf(key: string, origin: string, complaints: ConfigErrors): Setti
   if (setting !== undefined) return setting;
   complaints.add(unknown(key, origin, false), sectionOf(key));
   return null;
+}
+
+/** Quotes that no shell has removed would become part of the value, and so name another file or node. */
+function isQuoted(key: string, text: string, origin: string, complaints: ConfigErrors): boolean {
+  if (!/^\[?\s*(["']).*\1\s*\]?$/s.test(text)) return false;
+  const remedy = "remove the quotes, and separate the items of a list only by commas";
+  complaints.add(`${origin}: ${key} is not written as in a file; ${remedy}`, sectionOf(key));
+  return true;
 }
 
 /** A single key of `api.pg`, which `mergePgKeys` puts into the table. */

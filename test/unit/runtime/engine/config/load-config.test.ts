@@ -31,6 +31,15 @@ function complaint(given: Given): string {
   throw new Error("the configuration was taken");
 }
 
+test.each([
+  { set: ['db.path="state.db"'] },
+  { set: ["name='n1'"] },
+  { set: ['db.schema_paths=["a.sql", "b.sql"]'] },
+  { env: { PATINA__GOSSIP__REGION: '"eu"' } },
+])("quotes that would become part of the value are refused: %j", (given) => {
+  expect(complaint(given)).toContain("remove the quotes");
+});
+
 describe("limits.memory", () => {
   test.each([
     ["512MB", 512],
