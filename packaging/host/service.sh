@@ -138,13 +138,12 @@ start() {
   systemctl start patina
 }
 
-# Takes DOMAIN and SERVER from the environment. If neither has changed, lookups go on without a pause.
+# Takes the unit's drop-in from RESOLVER_SETTINGS. If that has not changed, lookups go on without a pause.
 add_resolver() {
-  settings=$(printf '[Service]\nEnvironment=DOMAIN=%s SERVER=%s' "$DOMAIN" "$SERVER")
-  if [ "$settings" != "$(cat $resolver_settings 2>/dev/null)" ]; then
+  if [ "$RESOLVER_SETTINGS" != "$(cat $resolver_settings 2>/dev/null)" ]; then
     remove_resolver
     mkdir -p "${resolver_settings%/*}"
-    echo "$settings" >$resolver_settings
+    echo "$RESOLVER_SETTINGS" >$resolver_settings
   fi
   systemctl --quiet reenable patina-resolver
   sync -f /etc

@@ -42,7 +42,7 @@ import type { Done } from "./common/patina-command.ts";
 import { add as run } from "./run/command.ts";
 import { add as schema } from "./schema/command.ts";
 import { add as services } from "./services/command.ts";
-import { add as setup } from "./agent/setup-command.ts";
+import { add as setup } from "./setup/command.ts";
 import { add as sim } from "./sim/command.ts";
 import { add as sql } from "./shell/command.ts";
 import { add as tls } from "./tls/command.ts";

@@ -25,7 +25,7 @@ const floors: Readonly<Record<string, readonly string[]>> = {
   "runtime/cli": [
     ".",
     "project demo doctor services repeat",
-    "shell config check run",
+    "shell config check run setup",
     "import",
     "backup",
     "agent export token",

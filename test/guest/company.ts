@@ -56,6 +56,16 @@ export async function company(trial: Trial): Promise<void> {
     await host.run("getent hosts intranet.example.org; systemctl start patina");
     await checkResolving(host);
   });
+  await step("the domain can be the company's own, and come from PATINA_ARGS", async () => {
+    await host.run(`echo PATINA_ARGS=--set catalog.dns_domain=example.org > /etc/default/patina
+      systemctl restart patina`);
+    assert.match(await host.refuses("patina doctor"), /run patina setup --resolver/);
+    await host.run(`${manual.addResolver}
+      getent hosts web.service.dc1.example.org; getent hosts intranet.example.org
+      patina doctor | grep 'ok *resolver'
+      rm /etc/default/patina; systemctl restart patina
+      ${manual.addResolver}`);
+  });
   await step("without systemd-resolved, DNS serves resolv.conf on port 53", () =>
     checkPort53(host),
   );

@@ -1,5 +1,4 @@
 /** The checks of `patina doctor` that compare the catalog's files and settings with what is in effect. */
-import { Resolver } from "node:dns/promises";
 import { isIP } from "node:net";
 import type Database from "better-sqlite3";
 import { readDefinitions } from "../../engine/catalog/definitions/files.ts";
@@ -9,6 +8,7 @@ import type { CatalogConfig, NodeConfig } from "../../engine/config/node-config.
 import { runningPid } from "../../node/pid-file.ts";
 import { openReader } from "../../engine/store/local/reader.ts";
 import { parseHostPort } from "../../engine/transport/address.ts";
+import { probeDns } from "../setup/resolver-delegation.ts";
 import { plural } from "../common/format.ts";
 import { finding } from "./checks.ts";
 import type { Finding } from "./doctor.ts";
@@ -86,16 +86,5 @@ async function* checkListeners({ httpAddrs, dns }: CatalogConfig): AsyncGenerato
     yield why === null
       ? finding(check, "ok", `${what} is reachable at ${addr}`)
       : finding(check, "problem", `${what} at ${addr}: ${why}; a new address needs a restart`);
-  }
-}
-
-async function probeDns(addr: string, domain: string): Promise<string | null> {
-  const resolver = new Resolver({ timeout: 1000, tries: 2 });
-  resolver.setServers([addr]);
-  try {
-    await resolver.resolveSoa(domain);
-    return null;
-  } catch (error) {
-    return `no answer for the domain ${domain} (${(error as NodeJS.ErrnoException).code})`;
   }
 }

@@ -20,6 +20,7 @@ import { checkNode, type NodeReport } from "./node.ts";
 import { checkMerges } from "./merges.ts";
 import { checkPeers } from "./peers.ts";
 import { checkSecrets } from "./secrets.ts";
+import { checkService } from "./service.ts";
 import { type ExitCode, exitCodes } from "../common/exit-codes.ts";
 import { shownLine } from "../../engine/observe/terminal-escape.ts";
 import type { Style, Terminal } from "../common/terminal.ts";
@@ -114,4 +115,5 @@ async function* checkMachine(
   yield* await checkSchemaFiles(config);
   yield* checkMerges(config);
   yield* checkCatalog(config);
+  yield* checkService(config);
 }

@@ -1,7 +1,7 @@
 /** `patina setup`. */
 import { repeated } from "../common/options.ts";
 import type { AddCommand } from "../common/patina-command.ts";
-import { withFirstStartOptions } from "./command.ts";
+import { withFirstStartOptions } from "../agent/command.ts";
 
 export const add: AddCommand = (program) => {
   withFirstStartOptions(program.command("setup"), "members to join through, as HOST or HOST:PORT")

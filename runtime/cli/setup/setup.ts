@@ -6,7 +6,12 @@ import { existsSync, mkdirSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { ConfigErrors } from "../../engine/config/config-error.ts";
-import { gatherConfig, serviceFolder } from "../../engine/config/load-config.ts";
+import {
+  gatherConfig,
+  type LoadedConfig,
+  loadConfig,
+  serviceFolder,
+} from "../../engine/config/load-config.ts";
 import type { NodeConfig } from "../../engine/config/node-config.ts";
 import { readTls } from "../../engine/config/tls-files.ts";
 import { externalAddress } from "../../engine/joining/own-address.ts";
@@ -15,20 +20,15 @@ import { runningPid } from "../../node/pid-file.ts";
 import { asCliError, configOf, sourcesOf } from "../common/config-source.ts";
 import { CliError, type ExitCode, exitCodes, usageError } from "../common/exit-codes.ts";
 import type { CommonFlags } from "../common/patina-command.ts";
+import { orOfRunningNode } from "../common/running-settings.ts";
 import { serviceEnvironmentFile as environmentFile } from "../common/service-files.ts";
 import type { Terminal } from "../common/terminal.ts";
 import { programVersion } from "../common/version.ts";
 import { parseEnvironmentFile } from "./environment-file.ts";
-import { prepare, type StartFlags } from "./prepare.ts";
+import { prepare, type StartFlags } from "../agent/prepare.ts";
 import { outputOf, servicePath, startUnit } from "./service-host.ts";
-import {
-  checkResolverHost,
-  type Delegation,
-  defaultDnsAddress,
-  delegate,
-  delegationOf,
-} from "./system-resolver.ts";
-import { takenFolderRemedies } from "./taken-folder.ts";
+import { checkResolverHost, defaultDnsAddress, delegate } from "./system-resolver.ts";
+import { takenFolderRemedies } from "../agent/taken-folder.ts";
 
 const configFile = join(serviceFolder, "patina.toml");
 const defaultDatabase = join(serviceFolder, "state.db");
@@ -42,9 +42,10 @@ export async function setupCommand(given: SetupFlags, terminal: Terminal): Promi
   const makesMember = given.init === true || given.join !== undefined;
   if (!makesMember) checkNodeExists(given);
   checkHost();
+  if (given.resolver === true) checkResolverHost();
   useServiceEnvironment();
   const isMember = existsSync(configFile);
-  const { flags, delegation } = await withResolver(given, makesMember && !isMember);
+  const flags = makesMember && !isMember ? withDns(given) : given;
   let announce = (): void => {};
   if (makesMember) {
     if (isMember) refuseOtherSettings(flags);
@@ -58,9 +59,9 @@ export async function setupCommand(given: SetupFlags, terminal: Terminal): Promi
   terminal.talk("Waiting until the service is ready; journalctl -u patina shows its log.");
   startService();
   announce();
-  if (delegation !== null) {
-    delegate(delegation);
-    terminal.talk(`Programs on this host can look up NAME.service.${delegation.domain}.`);
+  if (flags.resolver === true) {
+    const domain = await delegate(runningConfig());
+    terminal.talk(`Programs on this host can look up NAME.service.${domain}.`);
   }
   terminal.print(
     flags.json === true
@@ -70,24 +71,10 @@ export async function setupCommand(given: SetupFlags, terminal: Terminal): Promi
   return exitCodes.ok;
 }
 
-/** Checks `--resolver` before anything is written. With it, a new node serves DNS even if no address is set. */
-async function withResolver(
-  flags: SetupFlags,
-  isNewNode: boolean,
-): Promise<{ flags: SetupFlags; delegation: Delegation | null }> {
-  if (flags.resolver !== true) return { flags, delegation: null };
-  checkResolverHost();
-  let set = isNewNode ? (flags.set ?? []) : [];
-  if (isNewNode && !serviceConfig({ ...flags, set }).catalog?.dns.addrs.length)
-    set = [...set, `catalog.dns_addr=${defaultDnsAddress}`];
-  const delegation = await delegationOf(serviceConfig({ ...flags, set }));
-  if (delegation === null)
-    throw usageError(
-      isNewNode
-        ? `--resolver needs DNS on loopback; add ${defaultDnsAddress} to catalog.dns_addr, and leave the catalog enabled`
-        : `--resolver needs DNS on loopback; add "${defaultDnsAddress}" to dns_addr under [catalog] in ${configFile}, run systemctl restart patina, and repeat this command`,
-    );
-  return { flags: isNewNode ? { ...flags, set } : flags, delegation };
+/** With `--resolver`, a new node serves DNS even if no address is set. */
+function withDns(flags: SetupFlags): SetupFlags {
+  if (flags.resolver !== true || serviceConfig(flags).catalog?.dns.addrs.length) return flags;
+  return { ...flags, set: [...(flags.set ?? []), `catalog.dns_addr=${defaultDnsAddress}`] };
 }
 
 function checkNodeExists({ set, name, cluster, token, tokenFile, tokenUses }: StartFlags): void {
@@ -180,6 +167,16 @@ function checkDatabasePath(flags: StartFlags): void {
 function serviceConfig(flags: StartFlags): NodeConfig {
   try {
     return gatherConfig({ ...sourcesOf(flags), cwd: serviceFolder }, new ConfigErrors()).config;
+  } catch (error) {
+    throw asCliError(error);
+  }
+}
+
+/** The settings of the running service, with its `PATINA_ARGS`. */
+function runningConfig(): LoadedConfig {
+  const own = { file: null, set: [], env: {}, cwd: serviceFolder };
+  try {
+    return loadConfig(orOfRunningNode(own));
   } catch (error) {
     throw asCliError(error);
   }

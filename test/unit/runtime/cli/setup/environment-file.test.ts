@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { parseEnvironmentFile } from "../../../../../runtime/cli/agent/environment-file.ts";
+import { parseEnvironmentFile } from "../../../../../runtime/cli/setup/environment-file.ts";
 
 const parse = (text: string) => Object.fromEntries(parseEnvironmentFile(text, "env"));
 

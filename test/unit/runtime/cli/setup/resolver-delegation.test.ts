@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { delegationOf } from "../../../../../runtime/cli/agent/system-resolver.ts";
+import { delegationOf } from "../../../../../runtime/cli/setup/resolver-delegation.ts";
 import { loadConfig } from "../../../../../runtime/engine/config/load-config.ts";
 
 const delegation = (...set: string[]) =>
@@ -18,11 +18,15 @@ test.each([
   expect((await delegation(`catalog.dns_addr=${addresses}`, networks))?.server).toEqual(server);
 });
 
-test("the resolver is given the node's domain, and nothing if the node serves no DNS", async () => {
+test("the resolver is given only the node's part of the domain, and nothing if the node serves no DNS", async () => {
   const served = await delegation(
     "catalog.dns_addr=127.0.0.1:8600",
     "catalog.dns_domain=Fleet.Test.",
   );
-  expect(served?.domain).toBe("fleet.test");
+  const routes = served?.settings.match(/(?<=~)[\w.]+/g) ?? [];
+  expect(routes).toEqual(expect.arrayContaining(["service.fleet.test", "node.dc1.fleet.test"]));
+  // The company's own names in that domain, such as that of a domain controller, stay with its servers.
+  const isRouted = (name: string) => routes.some((route) => `.${name}`.endsWith(`.${route}`));
+  expect(["fleet.test", "wiki.fleet.test", "dc1.fleet.test"].filter(isRouted)).toEqual([]);
   expect([await delegation(), await delegation("catalog.enabled=true")]).toEqual([null, null]);
 });
