@@ -17,7 +17,7 @@ const folders: Readonly<Record<string, Suite>> = {
 };
 
 /** The most that a quick file may cost, so that `npm cit` takes under five minutes on two cores. */
-const most: Cost = { cpuSeconds: 2, wallSeconds: 10 };
+const most: Cost = { cpuSeconds: 0.8, wallSeconds: 10 };
 
 /** By path in `test/`, without `.test.ts`. */
 export const exceptions: Readonly<Record<string, Suite>> = {

@@ -18,16 +18,16 @@ test("a new test file is in a suite, whatever its folder", () => {
 });
 
 test.each([
-  [2, 10, "quick"],
-  [2.1, 3, "long"],
+  [0.8, 10, "quick"],
+  [0.9, 3, "long"],
   [0.1, 10.1, "long"],
 ])("a unit test that takes %d s of CPU in %d s is %s", (cpuSeconds, wallSeconds, suite) => {
   const file = "test/unit/a.test.ts";
   expect(suiteOf(file, new Map([[file, { cpuSeconds, wallSeconds }]]))).toBe(suite);
 });
 
-test("the quick suite is recorded to take at most five minutes of CPU time", () => {
+test("the quick suite is recorded to take at most two minutes of CPU time", () => {
   const quick = [...recordedCosts()].filter(([file]) => suiteOf(file) === "quick");
   const seconds = quick.reduce((sum, [, { cpuSeconds }]) => sum + cpuSeconds, 0);
-  expect(seconds, "lower the limit for a file in test/suites.ts").toBeLessThanOrEqual(300);
+  expect(seconds, "lower the limit for a file in test/suites.ts").toBeLessThanOrEqual(120);
 });
