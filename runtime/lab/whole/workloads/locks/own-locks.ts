@@ -54,12 +54,16 @@ export function jobWithClient(): Promise<void> {
   });
 }
 
-/** The client begins at another node, which refuses its connections from some step on. */
-export function jobWithFailover(): Promise<void> {
+/**
+ * The client begins at another node, which refuses its connections from some step on.
+ * @param isEarly whether that is always before the client reads
+ */
+export function jobWithFailover(isEarly = false): Promise<void> {
   const peer = otherPeer();
   let isRefusing = false;
   const send: typeof fetch = (url, init) => {
-    const name = (url as string).startsWith(apiUrl(peer)) ? peer : host.name;
+    const { origin } = new URL(url instanceof Request ? url.url : url);
+    const name = origin === apiUrl(peer) ? peer : host.name;
     if (isRefusing && name === peer) return fetch("http://127.0.0.1:8079");
     const headers = new Headers(init?.headers);
     headers.set("authorization", `Bearer ${tokenOf(name)}`);
@@ -70,7 +74,7 @@ export function jobWithFailover(): Promise<void> {
     const hold = new Hold("job", "PatinaClient with two nodes", peer);
     const { lock, release } = await lockWith(client, hold);
     try {
-      isRefusing = below(2) === 0;
+      isRefusing = isEarly || below(2) === 0;
       await hold.read(client, lock.signal);
       await hold.write(client);
       isRefusing = true;

@@ -16,6 +16,8 @@ export const locks: Workload<LocksReport> = {
   judge: (stage) => new LocksJudge(stage),
 };
 
+const failoverClient = new URL("./failover-client.ts", import.meta.url);
+
 /** The voters' leader measures a session by its own clock, which may run a little fast. */
 const drift = 0.02;
 /** The length of a long run. A Consul session that was renewed in the first seconds must last about this long. */
@@ -50,6 +52,7 @@ class LocksJudge implements Judge<LocksReport> {
   readonly #deadlines: Deadlines<"grants">;
   readonly #holds = new Map<string, Hold>();
   readonly #isLong: boolean;
+  readonly #withFailoverClient = new Set<HostedNode>();
   /** The last time at which there had been no outage. */
   #calmUntilMs = 0;
   #lastJobMs = 0;
@@ -89,6 +92,7 @@ class LocksJudge implements Judge<LocksReport> {
   round(): void {
     const { now, nowMs } = this.#stage;
     this.#progress.round();
+    this.#startFailoverClients();
     const able = now.members.find((node) => now.isHealthy(node) && this.#progress.mustServe(node));
     if (able !== undefined && this.#outages.areNone && nowMs - this.#lastJobMs > idleMs)
       this.#deadlines.wrong("grants", able, "nobody has been granted the lock job");
@@ -102,6 +106,20 @@ class LocksJudge implements Judge<LocksReport> {
         wrong.findIndex(([k]) => k === kind) === i;
       for (const [kind, { node, lock }, text] of wrong.filter(isFirstOfKind))
         this.#stage.report("locks", kind, node, `lock ${lock}: ${text}`);
+    }
+  }
+
+  /**
+   * The usual client of a sick host seldom fails over, since its other jobs wait for so long. Among other workloads and their
+   * faults, a further client would seldom get the lock.
+   */
+  #startFailoverClients(): void {
+    const { now, options } = this.#stage;
+    if (options.workloads?.length !== 1) return;
+    for (const node of now.members) {
+      if (!now.isSick(node) || this.#withFailoverClient.has(node)) continue;
+      this.#withFailoverClient.add(node);
+      this.#stage.start(node, failoverClient);
     }
   }
 
