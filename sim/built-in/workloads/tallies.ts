@@ -22,8 +22,12 @@ export const talliesPlan: WorkloadPlan = {
     // The minority must be refused.
     if (change === "on both sides") plan.task("change-key", cutMs + 1001, away);
     plan.task("purge-apart", cutMs + 6000, purger);
-    if ((change === "none" || change === "before") && rng.below(2) === 0)
+    // The copies' names matter only if the node that is rebuilt has purged their tombstones.
+    if (change === "before" || (change === "none" && rng.below(2) === 0)) {
       plan.task("purge-apart", cutMs + 6001, away);
+      // A node that reaches no other takes much longer to declare them down, and only then can it forget them.
+      plan.durationMs = 50_000;
+    }
     // The new key then finds no tombstone of the rows that were deleted meanwhile.
     else if (change === "none") plan.task("change-key", cutMs + 14_000, changer);
   },

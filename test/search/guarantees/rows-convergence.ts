@@ -53,8 +53,14 @@ export const convergenceRows: readonly Row[] = [
       {
         name: "copies-have-no-name",
         file: "runtime/engine/store/migration/copy-writer.ts",
-        find: "const born = generationBornIn({ actor, version });",
-        replace: "const born = {};\nthis.#engine.baseline.add = () => {};",
+        // Every node that receives such a copy would add it to its own baseline, so the edit must take effect on all of them.
+        find: "import { generationBornIn, nameOfGeneration }",
+        replace: [
+          'import { Baseline } from "../log/baseline.ts";',
+          "Baseline.prototype.add = () => {};",
+          "const generationBornIn = () => ({});",
+          "import { nameOfGeneration }",
+        ].join("\n"),
         fault:
           "the rows that a new key copies have no named generation, and are not in the baseline",
         with: ["change-key"],

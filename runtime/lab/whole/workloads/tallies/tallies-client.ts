@@ -25,7 +25,9 @@ const mix = ["count", "count", "rewrite", "rewrite", "rewrite", "insert", "delet
 const client = connect();
 
 await repeat(400, async () => {
-  const ids = (await client.query("SELECT id FROM tallies").all()).flat() as string[];
+  const ids = (
+    await client.query("SELECT id FROM tallies WHERE id NOT LIKE 'reserved-%'").all()
+  ).flat() as string[];
   const action = ids.length === 0 ? "insert" : pick(mix);
   const id = action === "insert" ? `${host.name}-${below(2 ** 32).toString(36)}` : pick(ids);
   report<Report>({ id, action });

@@ -10,11 +10,16 @@ import { within } from "../../hosts/cluster.ts";
 import type { HostedNode } from "../../nodes/hosted-node.ts";
 import type { Action, Report } from "./tallies-client.ts";
 
-const firstIds = Array.from({ length: 20 }, (_, i) => `first-${i}`);
+/**
+ * Each side of a partition deletes one of these before it purges. The clients leave them alone: in a long partition they delete
+ * most other rows on both sides, which would hide a lost delete.
+ */
+const reservedIds = ["reserved-0", "reserved-1"];
+const firstIds = [...Array.from({ length: 20 }, (_, i) => `first-${i}`), ...reservedIds];
 /** Late rows are copied, and increments are added, some time after the nodes have met. */
 const catchUpMs = 60_000;
-/** A member can be forgotten once it counts as down. */
-const forgetWithinMs = 20_000;
+/** A member can be forgotten once it counts as down, which takes longest at a node that reaches no other. */
+const forgetWithinMs = 40_000;
 
 const tables = ["tallies", "labels"] as const;
 type Table = (typeof tables)[number];
@@ -37,6 +42,7 @@ class TalliesJudge implements Judge<Report> {
   };
   readonly #stage: Stage;
   readonly #writes = new Map<string, Record<Action, Range>>();
+  readonly #reserved = [...reservedIds];
 
   constructor(stage: Stage) {
     this.#stage = stage;
@@ -95,6 +101,7 @@ class TalliesJudge implements Judge<Report> {
   async #purgeApart(node: HostedNode): Promise<void> {
     const { now, operator } = this.#stage;
     const client = await node.host.client();
+    await this.#deleteReservedRow(node);
     for (const other of now.members) {
       const isDown = async (): Promise<boolean> =>
         (await client.absentMembers()).some(({ name }) => name === other.name);
@@ -104,6 +111,15 @@ class TalliesJudge implements Judge<Report> {
     }
     await sleep(this.#stage.rng.below(2000));
     await operator.run(node, "purge");
+  }
+
+  async #deleteReservedRow({ host }: HostedNode): Promise<void> {
+    const id = this.#reserved.pop();
+    if (id === undefined) return;
+    const write: Report = { id, action: "delete" };
+    this.heard(write);
+    const statements = tables.map((table) => `DELETE FROM ${table} WHERE id = '${id}'`);
+    if ((await host.write(statements)).status === 200) this.heard({ ...write, hasChanged: true });
   }
 
   async #changeKey(node: HostedNode): Promise<void> {
