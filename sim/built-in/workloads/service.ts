@@ -1,6 +1,7 @@
 /** Draws the events of the whole-node workload `service`, which runs a service, looks for it, migrates and takes a lock. */
 import { pick } from "../../kernel/rng.ts";
 import { sicknesses } from "../../scenario/host-faults.ts";
+import { range } from "../parts.ts";
 import type { Kind, Plan, WorkloadPlan } from "./plan.ts";
 
 /** The events of the `service` workload. Some are listed twice or more, because they have many variants. */
@@ -43,11 +44,15 @@ function drawReleases(plan: Plan): void {
     void faults.push({ kind: "release", atMs, node: rng.below(nodes), variant });
   const away = rng.below(nodes);
   const groups = [[away], plan.allBut(away)];
-  plan.durationMs = 25_000;
+  plan.durationMs = 29_000;
+  // On fast links, hardly any write would fall between a member's last grant and the arrival of the migration.
+  for (const from of range(0, nodes))
+    for (const to of plan.allBut(from))
+      faults.push({ kind: "link", atMs: 0, untilMs: 14_000, from, to, latencyMs: 100 });
   release("backfill", 1000);
   release("type-change", 5000);
-  faults.push({ kind: "partition", atMs: 10_000, groups, untilMs: null });
-  release("seed-row", 10_500);
+  faults.push({ kind: "partition", atMs: 14_000, groups, untilMs: null });
+  release("seed-row", 14_500);
 }
 
 /** A session leaves a migration open and idle. No other fault then excuses the delay of writes that wait for that session. */

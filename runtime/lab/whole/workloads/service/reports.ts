@@ -24,6 +24,8 @@ export type Report =
     }
   | { readonly type: "inserted"; readonly table: string; readonly id: string }
   | { readonly type: "not-inserted" }
+  /** A query has shown this item with a lower price than the first item's. */
+  | { readonly type: "cheap-item"; readonly id: string }
   | { readonly type: "locked"; readonly token: number }
   | { readonly type: "migrated"; readonly release: string }
   | { readonly type: "not-migrated"; readonly error: string }
