@@ -19,5 +19,10 @@ export const expiryPlan: WorkloadPlan = {
   draw(plan) {
     plan.settings["db.purge_within_minutes"] = 1;
     plan.task("overwrite");
+    // In the other runs of `erasure`, a fault nearly always holds the purge up. Here none does. It begins once `expiry` is judged.
+    plan.guests.push("erasure");
+    plan.task("voters", 73_000, 0);
+    plan.task("erase", 90_000);
+    plan.durationMs = 105_000;
   },
 };

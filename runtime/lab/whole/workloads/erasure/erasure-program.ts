@@ -1,5 +1,6 @@
 /** The client of the workload `erasure`. It stores recognizable values, deletes or overwrites them, and reports which are gone. */
 import {
+  argument,
   authorization,
   below,
   connect,
@@ -16,8 +17,10 @@ const allValues = `SELECT name || ifnull(passport, '') FROM patients
   UNION ALL SELECT pin FROM cards
   UNION ALL SELECT CAST(value AS TEXT) FROM catalog_keys`;
 
+const { mustRetry } = argument as { readonly mustRetry: boolean };
+
 /** With retries, the node stores each response under a key. A purge spares its rows for 30 s, so few runs can afford that. */
-const client = connect({ retries: below(20) === 0 ? 3 : 0 });
+const client = connect({ retries: below(20) === 0 || mustRetry ? 3 : 0 });
 
 let lastMark = (host.n * 10 + host.boot) * 1000;
 let shown = new Set<number>();
@@ -62,9 +65,14 @@ async function follow(): Promise<void> {
   for await (const _ of client.subscribe("SELECT name, passport FROM patients"));
 }
 
-// All hosts insert this key at once.
-await client
-  .execute(`INSERT INTO cards VALUES (1, '${word()}') ON CONFLICT DO NOTHING`)
-  .then(look)
-  .catch(() => {});
+/** All hosts insert this key at once. */
+async function insertCard(): Promise<void> {
+  const pin = word();
+  const insert = `INSERT INTO cards VALUES (1, '${pin}') ON CONFLICT DO NOTHING`;
+  // Another host's insert usually hides this one before a query can show it.
+  if ((await client.execute(insert)).rows_affected > 0) shown = marksOf(pin);
+  await look();
+}
+
+await insertCard().catch(() => {});
 await Promise.all([repeat(800, write), ...(host.n % 2 === 0 ? [repeat(1000, follow)] : [])]);

@@ -15,6 +15,9 @@ import { marksInBytes, wordOf } from "./marks.ts";
 const backupFolder = "/var/backups/after-purge";
 /** The least `db.purge_within_minutes`, and the time to clear the files. */
 const purgeWithinMs = 65_000;
+/** The programs begin at most this long before the first purge, so that their deletes do not disturb `expiry`. */
+const writingMs = 15_000;
+const program = new URL("./erasure-program.ts", import.meta.url);
 
 const isHistory = (path: string): boolean => dirname(path).endsWith(historyFolderOf(""));
 
@@ -25,7 +28,7 @@ export const erasure: Workload<readonly number[]> = {
     "CREATE TABLE patients (name TEXT NOT NULL PRIMARY KEY, passport TEXT, ward INTEGER)",
     "CREATE TABLE visits (id INTEGER PRIMARY KEY, scan BLOB)",
   ],
-  programs: { erasure: new URL("./erasure-program.ts", import.meta.url) },
+  programs: {},
   judge: judgeErasure,
 };
 
@@ -61,6 +64,12 @@ function judgeErasure(stage: Stage): Judge<readonly number[]> {
   /** The values that all members have erased. */
   let erased = new Set<number>();
   let backups = 0;
+  const [firstPurgeMs = 0] = now.bridge.world.scenario.faults.flatMap((fault) =>
+    fault.kind === "operator" && fault.variant === "erase" ? fault.atMs : [],
+  );
+  const beginMs = firstPurgeMs - writingMs;
+  // A long run can afford stored responses. A purge waits 30 s for them, and may first have to wait for one that was due anyway.
+  const isLong = beginMs > 0;
   // A write that is revoked, or lost with its disk, may never reach the others.
   const isDurable = ({ isRemoved, lostDiskAfter }: HostedNode): boolean =>
     !isRemoved && lostDiskAfter === null;
@@ -68,7 +77,8 @@ function judgeErasure(stage: Stage): Judge<readonly number[]> {
   async function erase(node: HostedNode): Promise<void> {
     if (!now.runs(node)) return;
     const [before, members] = [[...gone], now.members];
-    const timeout = now.areAllPresent && members.every((one) => now.isHealthy(one)) ? "40" : "8";
+    const canFinish = now.areAllPresent && members.every((one) => now.isHealthy(one));
+    const timeout = String(canFinish ? (isLong ? 70 : 40) : 8);
     const { stdout } = await node.host.run("purge", "--json", "--timeout", timeout);
     stage.note(node, `patina purge: ${stdout.trim()}`);
     if (stdout === "" || !now.nodes.every(isDurable)) return;
@@ -109,6 +119,13 @@ function judgeErasure(stage: Stage): Judge<readonly number[]> {
   }
 
   return {
+    booted(node) {
+      const { boot } = node;
+      const argument = { mustRetry: isLong && node.n === 0 };
+      const start = (): unknown => node.boot === boot && stage.start(node, program, argument);
+      if (stage.nowMs >= beginMs) start();
+      else void sleep(beginMs - stage.nowMs).then(start);
+    },
     heard(marks, { node }) {
       for (const mark of marks) gone.set(mark, node);
     },
