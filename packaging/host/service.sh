@@ -117,6 +117,13 @@ configure() {
   else
     for unit in $units; do install -D -m 644 "$home/packaging/$unit" $local_units/$unit; done
   fi
+  # An enabled unit may have moved: from npm's place to the package's, or because the operator has deleted a copy.
+  for link in $boot_link $resolver_link; do
+    if [ -L $link ] && [ ! -e $link ]; then
+      rm $link
+      systemctl --quiet enable "${link##*/}"
+    fi
+  done
   create_user
   if has_systemd; then systemctl daemon-reload; fi
 }
@@ -130,8 +137,6 @@ start() {
     [ -e $backup_folder ] || install -d -o patina -g patina -m 700 $backup_folder
   fi
   rm -f $paused_mark
-  # `enable` would keep a link to a unit that the operator has deleted.
-  [ -e $boot_link ] || rm -f $boot_link
   systemctl --quiet enable patina
   # Otherwise a power cut in the next seconds could leave a member that does not start.
   sync -f /etc

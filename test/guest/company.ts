@@ -80,10 +80,6 @@ export async function company(trial: Trial): Promise<void> {
     assert.match(said, /policy-rc\.d forbids/);
     assert.equal(await mainPid(host), pid);
   });
-  await step("the README's demo works outside a checkout", async () => {
-    const said = await host.run("cd /tmp; runuser -u nobody -- patina demo --once");
-    assert.match(said, /repeat {2}patina demo/);
-  });
   await step("removing the package gives the resolver back as it was", async () => {
     await checkResolving(host);
     await host.run(`${manual.removePackage} -y`);

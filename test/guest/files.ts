@@ -3,7 +3,10 @@ import { cpSync, existsSync, mkdirSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { lastRelease, unpackRelease } from "../../bench/common/releases.ts";
 import { run } from "../../packaging/release/tools.ts";
+import { programVersion } from "../../runtime/cli/common/version.ts";
 import { root } from "../integration/manual/examples.ts";
+
+export const debianPackage = join(root, `release/patina_${programVersion()}_amd64.deb`);
 
 export function writeFilesDisk(folder: string): void {
   const tree = join(folder, "tree");

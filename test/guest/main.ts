@@ -3,18 +3,18 @@ import { spawnSync } from "node:child_process";
 import { existsSync, mkdirSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { run } from "../../packaging/release/tools.ts";
-import { programVersion } from "../../runtime/cli/common/version.ts";
 import { root } from "../integration/manual/examples.ts";
 import { scriptOptions, wrongUse } from "../script-options.ts";
 import type { Trial } from "./checks.ts";
 import { cluster } from "./cluster.ts";
 import { company } from "./company.ts";
-import { writeFilesDisk } from "./files.ts";
+import { demo } from "./demo.ts";
+import { debianPackage, writeFilesDisk } from "./files.ts";
 import { Guest } from "./guest.ts";
 import { image } from "./image.ts";
 import { upgrade } from "./upgrade.ts";
 
-const parts = { cluster, company, upgrade, image };
+const parts = { demo, cluster, company, upgrade, image };
 const usage = `npm run test:guest -- [--folder DIR] [${Object.keys(parts).join("] [")}]
 DIR keeps the guests' system, disks and logs (default: node_modules/.cache/guest). Delete it to get a newer Debian.`;
 const { values, positionals } = scriptOptions(usage, {
@@ -41,8 +41,7 @@ function checkRequirements(): void {
     if (spawnSync(program, ["--version"]).error !== undefined)
       wrongUse(`${program} is missing: apt install mmdebstrap e2fsprogs qemu-system-x86`, usage);
   }
-  if (!existsSync(join(root, `release/patina_${programVersion()}_amd64.deb`)))
-    wrongUse("first run npm run pack:hosts", usage);
+  if (!existsSync(debianPackage)) wrongUse("first run npm run pack:hosts", usage);
 }
 
 async function runPart(name: string, part: (trial: Trial) => Promise<void>): Promise<void> {
