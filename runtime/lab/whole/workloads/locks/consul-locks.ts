@@ -89,6 +89,16 @@ export function jobWithConsul(client: PatinaClient): Promise<void> {
   });
 }
 
+/** The grant may be refused for now, but must not fail. */
+export async function askForFreeLock(name: string): Promise<void> {
+  const session = await createSession();
+  try {
+    await put("grant of a free lock", `kv/locks/${name}?acquire=${session}`);
+  } finally {
+    await destroy(session);
+  }
+}
+
 /** A semaphore with one place. Each contender holds a key of its own, and the key `.lock` lists the holders. */
 export function jobWithSemaphore(client: PatinaClient): Promise<void> {
   const hold = new Hold("semaphore", "Consul's semaphore");

@@ -84,6 +84,18 @@ export function jobWithFailover(isEarly = false): Promise<void> {
   });
 }
 
+/** Takes a lock at another node, writes there, and releases it. No judge hears of this hold. */
+export function writeAtPeer(name: string): Promise<void> {
+  return withClient(clientOf(otherPeer(), { retries: 0 }), async (client) => {
+    const lock = await client.lock(name, { ttl: ttls.job, wait: 1 });
+    try {
+      await client.execute("REPLACE INTO lock_ledger (id, name) VALUES (?, ?)", [name, name]);
+    } finally {
+      await lock.release();
+    }
+  });
+}
+
 /** Holds a lock, often for longer than its TTL, and in half of the cases closes the client without releasing it. */
 export function leaseWithClient(): Promise<void> {
   return withClient(connect({ retries: 0 }), async (client) => {

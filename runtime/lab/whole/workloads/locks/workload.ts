@@ -16,7 +16,7 @@ export const locks: Workload<LocksReport> = {
   judge: (stage) => new LocksJudge(stage),
 };
 
-const failoverClient = new URL("./failover-client.ts", import.meta.url);
+const sickClient = new URL("./sick-locks-client.ts", import.meta.url);
 
 /** The voters' leader measures a session by its own clock, which may run a little fast. */
 const drift = 0.02;
@@ -51,8 +51,10 @@ class LocksJudge implements Judge<LocksReport> {
   readonly #progress: VotersProgress;
   readonly #deadlines: Deadlines<"grants">;
   readonly #holds = new Map<string, Hold>();
+  /** Whether the run has no other workload, and so no fault that excuses a wrong answer. */
+  readonly #isAlone: boolean;
   readonly #isLong: boolean;
-  readonly #withFailoverClient = new Set<HostedNode>();
+  readonly #withSickClient = new Set<HostedNode>();
   /** The last time at which there had been no outage. */
   #calmUntilMs = 0;
   #lastJobMs = 0;
@@ -62,7 +64,8 @@ class LocksJudge implements Judge<LocksReport> {
     this.#outages = new Outages(stage.now);
     this.#progress = new VotersProgress(stage, this.#outages);
     this.#deadlines = stage.deadlines({ grants: ["progress", 20] });
-    this.#isLong = stage.rng.below(3) === 0;
+    this.#isAlone = stage.options.workloads?.length === 1;
+    this.#isLong = stage.rng.below(3) === 0 || this.#isAlone;
   }
 
   get isUndecided(): boolean {
@@ -92,7 +95,7 @@ class LocksJudge implements Judge<LocksReport> {
   round(): void {
     const { now, nowMs } = this.#stage;
     this.#progress.round();
-    this.#startFailoverClients();
+    if (this.#isAlone) this.#startSickClients();
     const able = now.members.find((node) => now.isHealthy(node) && this.#progress.mustServe(node));
     if (able !== undefined && this.#outages.areNone && nowMs - this.#lastJobMs > idleMs)
       this.#deadlines.wrong("grants", able, "nobody has been granted the lock job");
@@ -109,17 +112,13 @@ class LocksJudge implements Judge<LocksReport> {
     }
   }
 
-  /**
-   * The usual client of a sick host seldom fails over, since its other jobs wait for so long. Among other workloads and their
-   * faults, a further client would seldom get the lock.
-   */
-  #startFailoverClients(): void {
-    const { now, options } = this.#stage;
-    if (options.workloads?.length !== 1) return;
+  /** The usual client of a sick host does only a few jobs in a run, since each waits for so long. */
+  #startSickClients(): void {
+    const { now } = this.#stage;
     for (const node of now.members) {
-      if (!now.isSick(node) || this.#withFailoverClient.has(node)) continue;
-      this.#withFailoverClient.add(node);
-      this.#stage.start(node, failoverClient);
+      if (!now.isSick(node) || this.#withSickClient.has(node)) continue;
+      this.#withSickClient.add(node);
+      this.#stage.start(node, sickClient);
     }
   }
 
