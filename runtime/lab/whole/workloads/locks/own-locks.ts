@@ -17,7 +17,10 @@ import { expected, Hold } from "./hold.ts";
 import type { LockName, LocksReport } from "./reports.ts";
 
 /** In seconds. A lease is left to expire, so it has the shortest TTL. */
-const ttls = { job: 4, lease: 2, semaphore: 4 } satisfies Record<LockName, number>;
+const ttls = { job: 4, lease: 2, semaphore: 4, contested: 6, failover: 4 } satisfies Record<
+  LockName,
+  number
+>;
 
 const otherPeer = (): string => pick(host.peers.filter((name) => name !== host.name));
 
@@ -56,25 +59,25 @@ export function jobWithClient(): Promise<void> {
 
 /**
  * The client begins at another node, which refuses its connections from some step on.
- * @param isEarly whether that is always before the client reads
+ * @param isEarly whether that is before the client reads, or after it has written; by default either
  */
-export function jobWithFailover(isEarly = false): Promise<void> {
+export function jobWithFailover(name: LockName = "job", isEarly?: boolean): Promise<void> {
   const peer = otherPeer();
   let isRefusing = false;
   const send: typeof fetch = (url, init) => {
     const { origin } = new URL(url instanceof Request ? url.url : url);
-    const name = origin === apiUrl(peer) ? peer : host.name;
-    if (isRefusing && name === peer) return fetch("http://127.0.0.1:8079");
+    const node = origin === apiUrl(peer) ? peer : host.name;
+    if (isRefusing && node === peer) return fetch("http://127.0.0.1:8079");
     const headers = new Headers(init?.headers);
-    headers.set("authorization", `Bearer ${tokenOf(name)}`);
+    headers.set("authorization", `Bearer ${tokenOf(node)}`);
     return fetch(url, { ...init, headers });
   };
   const options = { address: [apiUrl(peer), apiUrl()], fetch: send, retries: 0 };
   return withClient(connect(options), async (client) => {
-    const hold = new Hold("job", "PatinaClient with two nodes", peer);
+    const hold = new Hold(name, "PatinaClient with two nodes", peer);
     const { lock, release } = await lockWith(client, hold);
     try {
-      isRefusing = isEarly || below(2) === 0;
+      isRefusing = isEarly ?? below(2) === 0;
       await hold.read(client, lock.signal);
       await hold.write(client);
       isRefusing = true;
@@ -133,11 +136,16 @@ class HttpSession {
       if (answer.state === "lost") return false;
       if (answer.state !== "held") continue;
       this.hold.granted(answer.token, this.#renewedMs, 2000 * ttl);
-      const shown = await shownKey(`locks/${this.hold.lock}`);
-      if (shown?.Session !== this.#session) this.hold.tell({ is: "not shown" });
+      await this.checkShown();
       return true;
     }
     return false;
+  }
+
+  /** Call while it holds the lock. */
+  async checkShown(): Promise<void> {
+    const shown = await shownKey(`locks/${this.hold.lock}`);
+    if (shown?.Session !== this.#session) this.hold.tell({ is: "not shown" });
   }
 
   async renew(): Promise<void> {
@@ -188,6 +196,19 @@ export async function jobOverHttp(): Promise<void> {
     });
   } finally {
     await session.release();
+  }
+}
+
+/** Holds a lock while another session waits for it and gives up. The holders of `job` are too quick for that. */
+export async function outlastRival(): Promise<void> {
+  const holder = new HttpSession(new Hold("contested", "HTTP"));
+  const rival = new HttpSession(new Hold("contested", "HTTP"));
+  try {
+    if (!(await holder.acquire())) return;
+    await rival.acquire().finally(() => rival.release());
+    await holder.checkShown();
+  } finally {
+    await holder.release();
   }
 }
 

@@ -1,6 +1,6 @@
 /** What the client programs of the simulated workload `locks` report to its checker. */
 
-export type LockName = "job" | "lease" | "semaphore";
+export type LockName = "job" | "lease" | "semaphore" | "contested" | "failover";
 
 export type HoldEvent =
   /** The client has got the lock. `askedAgoMs` is the time since it sent its session's last renewal, or an earlier request. */
