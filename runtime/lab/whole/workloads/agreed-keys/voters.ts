@@ -58,9 +58,12 @@ export class VotersProgress {
     const { now, nowMs } = this.#stage;
     for (const node of now.nodes) if (node.isReady) this.#hasBeenReady.add(node);
     const symptom = this.#outages.areNone ? "voters" : "voters-after-outage";
-    for (const [node, troubles] of this.#troubles)
-      for (const [sort, trouble] of this.mustServe(node) ? troubles : [])
+    for (const [node, troubles] of this.#troubles) {
+      // Such an error is right, and the client may never make that sort of request again.
+      if (!this.mustServe(node)) troubles.clear();
+      for (const [sort, trouble] of troubles)
         this.#deadlines.wrong(symptom, node, `each ${sort} has failed: ${trouble}`, sort);
+    }
     for (const [id, { node, atMs, sort }] of this.#open) {
       if (!now.runs(node) || now.has("slow", node) || nowMs - atMs < silentMs) continue;
       this.#deadlines.wrong("voters-silent", node, `a ${sort} has been overdue`, id);
