@@ -3,7 +3,7 @@
  * has them: each step of the schema files has more than the one before.
  */
 import { Draw } from "../../../sim/random-schema/draw.ts";
-import { type SchemaShape, schemaSql } from "../../../sim/random-schema/shape.ts";
+import { type SchemaShape, schemaSql, type TableShape } from "../../../sim/random-schema/shape.ts";
 import { makeStages } from "../../../sim/random-schema/stages.ts";
 import { createRng } from "../../../sim/kernel/rng.ts";
 
@@ -46,7 +46,7 @@ export class GrowingSchema {
     const first = new Set(stages[0]?.objects);
     const fitting = stages.map(({ tables, objects }) => {
       return {
-        tables,
+        tables: tables.map((table) => withoutVaryingDefaults(table, stages)),
         objects: objects.filter((one) => one.unique === undefined || first.has(one)),
       };
     });
@@ -68,4 +68,15 @@ export class GrowingSchema {
       .map((statement) => `${statement};\n`)
       .join("\n");
   }
+}
+
+/** A reload refuses a new column whose default is not constant (SC25), so only the table's first columns keep such a default. */
+function withoutVaryingDefaults(table: TableShape, stages: readonly SchemaShape[]): TableShape {
+  const first = stages.flatMap(({ tables }) => tables).find(({ name }) => name === table.name);
+  const columns = table.columns.map((column) =>
+    column.isNotNull || first?.columns.some(({ name }) => name === column.name)
+      ? column
+      : { ...column, sql: column.sql.replace(/ DEFAULT (\(.*\)|current_\w+)/i, "") },
+  );
+  return { ...table, columns };
 }
