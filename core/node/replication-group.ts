@@ -63,8 +63,15 @@ export class ReplicationGroup {
       state,
       members,
       sides,
-      forward: (now, chunk, out) =>
-        this.broadcast.forward(now, chunk, (member) => !sides.wasApart(now, member), out),
+      forward: (now, chunk, out) => {
+        const writer = options.actors.memberOf(chunk.actor);
+        const origin = writer && members.regionOf(writer.address);
+        // The other members of the actor's region get it there sooner (GO20).
+        const lacksIt = (member: Address): boolean =>
+          !sides.wasApart(now, member) &&
+          (sides.isNear(member) || members.regionOf(member) !== origin);
+        this.broadcast.forward(now, chunk, lacksIt, out);
+      },
       actors: options.actors,
       stallOf: options.stallOf,
       serves: options.serves,

@@ -36,6 +36,17 @@ export const spreading: readonly Regression[] = [
   },
   {
     title:
+      "GO20, SY33: a version that is fetched from a member that was silent is not pushed back to its region",
+    mutant: {
+      name: "sync-forwards-to-actors-region",
+      file: "core/node/replication-group.ts",
+      find: "members.regionOf(member) !== origin",
+      replace: "true",
+    },
+    symptom: /^region-detours: /,
+  },
+  {
+    title:
       "OR02: an update of a table that a node lacks does not show before its insert when the table arrives",
     mutant: listed("order-missing-table-takes-any-update"),
     symptom: /^write-order: .* nobody wrote that/,
