@@ -18,7 +18,7 @@ import {
 } from "./actors.ts";
 import { opener } from "./opened.ts";
 import type { StoreUnderTest } from "./store-contract.ts";
-import { stopNamingInserts } from "../support/unnamed-inserts.ts";
+import { withUnnamedInserts, stopNamingInserts } from "../support/unnamed-inserts.ts";
 
 const numbers = "CREATE TABLE num (id INTEGER PRIMARY KEY, v TEXT)";
 
@@ -143,7 +143,7 @@ export function purgeContract(tested: StoreUnderTest): void {
 
     test("CT02: updates of a reinserted row may arrive before its insert", () => {
       const store = open(alice);
-      commit(store, t0, ["insert", "kv", { k: "a", v: "old" }]);
+      withUnnamedInserts(() => commit(store, t0, ["insert", "kv", { k: "a", v: "old" }]));
       commit(store, t0 + 1, ["delete", "kv", { k: "a" }]);
       begin(store);
       const insert = version(carol, 1, timestamp(5), [kvChange("a", 1, { v: "new", n: 1 })]);

@@ -133,7 +133,7 @@ export const generationMutants: readonly Mutant[] = [
     replace: "if (payload.length > 0) versions.remove(",
     fault: "a second return takes an abridged version for the whole one",
     sim: [],
-    tests: caught.tests,
+    tests: ["test/unit/core/rejoin/write-census"],
   },
   {
     name: "lives-census-is-spent-too-early",

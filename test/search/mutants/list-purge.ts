@@ -147,7 +147,7 @@ export const purgeMutants: readonly Mutant[] = [
     replace: "if (receipts.length < 0)",
     fault: "the next node to return writes a row again that was deleted since",
     sim: [],
-    tests: ["test/unit/runtime/engine/writer/rebuild/returning-nodes"],
+    tests: ["test/unit/core/rejoin/write-unseen"],
   },
   {
     name: "collect-writes-dead-rows-again",
