@@ -12,6 +12,11 @@ export function commandLineOf(pid: number): string[] | null {
   return read(pid, "cmdline").split("\0").filter(Boolean);
 }
 
+/** Whether the process was started with this environment variable. False without /proc, and for other users' processes. */
+export function hasVariable(pid: number, name: string): boolean {
+  return `\0${read(pid, "environ")}`.includes(`\0${name}=`);
+}
+
 /** Null if the system cannot tell. macOS's ps shows no sessions, so without /proc each group counts as one. */
 export function livingProcesses(): ProcessIds[] | null {
   const rows = hasProc

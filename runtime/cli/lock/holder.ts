@@ -19,6 +19,8 @@ export interface Job {
   readonly command: readonly string[];
   /** The time between SIGTERM and SIGKILL. */
   readonly graceMs: number;
+  /** The name of an environment variable that marks the command's processes. */
+  readonly mark: string;
 }
 
 export interface Report {
@@ -47,11 +49,12 @@ function track(): void {
   if ([...sessions].join() !== before) void report({ sessions });
 }
 
-async function run({ name, command, graceMs }: Job, lock: Lock): Promise<number> {
+async function run({ name, command, graceMs, mark }: Job, lock: Lock): Promise<number> {
   const { token } = lock;
   const signal = AbortSignal.any([lock.signal, cancelled.signal]);
   signal.throwIfAborted();
-  const env = { ...process.env, PATINA_LOCK_NAME: name, PATINA_LOCK_TOKEN: String(token) };
+  const own = { PATINA_LOCK_NAME: name, PATINA_LOCK_TOKEN: String(token), [mark]: "1" };
+  const env = { ...process.env, ...own };
   const child = spawnTied(command, { env, stdio: "inherit", detached: true });
   pid = child.pid;
   void report({ token, pid });
@@ -65,7 +68,8 @@ async function run({ name, command, graceMs }: Job, lock: Lock): Promise<number>
     clearInterval(tracking);
     // A command that succeeds by itself may leave a daemon, as `pg_ctl start` does.
     const hasSucceeded = child.exitCode === 0 && !wasSignalled;
-    if (pid !== undefined) await stopProcesses(hasSucceeded ? new Set([pid]) : sessions, graceMs);
+    if (pid !== undefined && hasSucceeded) await stopProcesses(new Set([pid]), graceMs);
+    else await stopProcesses(sessions, graceMs, mark);
   }
 }
 

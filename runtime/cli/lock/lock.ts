@@ -3,6 +3,7 @@
  * suspended. Whichever of the two outlives the other stops the command.
  */
 import { fork } from "node:child_process";
+import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { hostname } from "node:os";
 import { PatinaError } from "../../client/patina-error.ts";
@@ -25,7 +26,10 @@ export async function lockCommand(
   const { ttl, wait = Infinity } = flags;
   const options = { ttl, wait, value: `${hostname()}:${process.pid}` };
   // A lost lock is not granted again for a whole TTL, so the command can be given a third of that to stop.
-  const job: Job = { ...connectionOf(flags), name, options, command, graceMs: ttl * 333 };
+  const graceMs = ttl * 333;
+  // Each run has a variable of its own, so that a nested `patina lock` does not replace it.
+  const mark = `_PATINA_LOCK_${randomBytes(8).toString("hex")}`;
+  const job: Job = { ...connectionOf(flags), name, options, command, graceMs, mark };
   const holder = fork(new URL("./holder.ts", import.meta.url), {
     detached: true,
     serialization: "advanced",
@@ -45,7 +49,7 @@ export async function lockCommand(
   if (error?.[0] === "bad_parameter" || error?.[0] === "bad_shape") throw usageError(error[1]);
   if (error !== undefined) throw cliErrorOf(new PatinaError(...error));
   if (exitCode !== undefined) return exitCode as ExitCode;
-  if (pid !== undefined) await stopProcesses(sessions ?? new Set([pid]), job.graceMs);
+  if (pid !== undefined) await stopProcesses(sessions ?? new Set([pid]), graceMs, mark);
   throw new CliError(exitCodes.lockLost, `lost lock "${name}": the process that held it has ended`);
 }
 

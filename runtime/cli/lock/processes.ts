@@ -2,7 +2,7 @@
 import { accessSync, constants, statSync } from "node:fs";
 import { resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { livingProcesses } from "../../base/process/process-table.ts";
+import { hasVariable, livingProcesses } from "../../base/process/process-table.ts";
 
 export const passedSignals = [
   "SIGINT",
@@ -40,12 +40,19 @@ export function whyNotRunnable(program: string): [code: number, why: string] | n
   return exists ? [126, `not executable: ${program}`] : [127, `no such program: ${program}`];
 }
 
-/** Sends SIGTERM, and SIGKILL after `graceMs`. Returns when all have ended. */
-export async function stopProcesses(sessions: Set<number>, graceMs: number): Promise<void> {
+/**
+ * Sends SIGTERM, and SIGKILL after `graceMs`. Returns when all have ended.
+ * @param mark see `trackSessions`
+ */
+export async function stopProcesses(
+  sessions: Set<number>,
+  graceMs: number,
+  mark?: string,
+): Promise<void> {
   const killAtMs = performance.now() + graceMs;
-  let groups = trackSessions(sessions);
+  let groups = trackSessions(sessions, mark);
   for (const group of groups) trySignal(-group, "SIGTERM");
-  for (; groups.length > 0; groups = trackSessions(sessions)) {
+  for (; groups.length > 0; groups = trackSessions(sessions, mark)) {
     if (performance.now() >= killAtMs) for (const group of groups) trySignal(-group, "SIGKILL");
     await sleep(50);
   }
@@ -53,12 +60,15 @@ export async function stopProcesses(sessions: Set<number>, graceMs: number): Pro
 
 /**
  * Adds the sessions that children have started, and removes those that have ended, since their ids may be used again.
+ * @param mark an environment variable that only the command and its descendants have. It reveals a daemon whose parent has ended.
  * @returns their process groups. timeout(1), for one, starts a group.
  */
-export function trackSessions(sessions: Set<number>): number[] {
+export function trackSessions(sessions: Set<number>, mark?: string): number[] {
   const all = livingProcesses();
   if (all === null) return [...sessions].filter((id) => trySignal(-id, 0));
   const sessionOf = new Map(all.map(({ pid, session }) => [pid, session]));
+  if (mark !== undefined)
+    for (const { pid, session } of all) if (hasVariable(pid, mark)) sessions.add(session);
   for (const known of sessions)
     for (const { parent, session } of all)
       if (sessionOf.get(parent) === known) sessions.add(session);

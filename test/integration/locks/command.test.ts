@@ -105,6 +105,14 @@ test(
     );
     await runner.run.end("SIGTERM");
     expect([await runner.run.exited, runner.living()]).toEqual([[143, null], []]);
+
+    // The daemon's parent ends at once, so no look at the parents can find it.
+    const daemon = await start(
+      "a",
+      'setsid -f sh -c "sleep 0.2; echo pids $PPID \\$\\$.; exec sleep 300"; sleep 300',
+    );
+    await daemon.run.end("SIGTERM");
+    expect([await daemon.run.exited, daemon.living()]).toEqual([[143, null], []]);
   },
 );
 
