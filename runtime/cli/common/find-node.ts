@@ -114,6 +114,11 @@ function givenToken({ token, tokenFile }: NodeFlags): string | TokenFile | undef
   return { path: tokenFile, first: readOption("--token-file", tokenFile).trim() };
 }
 
+/** @throws CliError */
+export function hasToken(flags: NodeFlags): boolean {
+  return nodeAccessOf(flags).token !== undefined;
+}
+
 /** Whether the token was given as text, so that only a restart can replace it. */
 export function isTokenFixed({ token, tokenFile }: NodeFlags): boolean {
   if (token !== undefined) return true;

@@ -19,12 +19,13 @@ export async function setMode(path: string, mode: number): Promise<void> {
 
 /**
  * @param mode null keeps the mode of an existing file, and leaves that of a new one to the umask.
+ * @param isPrivate whether a new file is closed to users outside its group, whatever the umask allows.
  * @param check is given the path of the new file, and throws to keep the old one.
  */
 export async function replaceFile(
   path: string,
   text: string,
-  mode: number | null,
+  { mode, isPrivate }: { readonly mode: number | null; readonly isPrivate: boolean },
   check: (fresh: string) => Promise<void>,
 ): Promise<void> {
   const target = linkTarget(path);
@@ -34,7 +35,7 @@ export async function replaceFile(
   const wanted = mode ?? (before === null ? null : before.mode & 0o7777);
   try {
     // Nobody else may open the file before it has its mode.
-    const file = await open(fresh, "wx", wanted === null ? 0o666 : 0o600);
+    const file = await open(fresh, "wx", wanted !== null ? 0o600 : isPrivate ? 0o660 : 0o666);
     try {
       await file.writeFile(text);
       if (before !== null) keepOwner(before, fresh);

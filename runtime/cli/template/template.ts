@@ -6,7 +6,13 @@ import { Backoff } from "../../../core/base/backoff.ts";
 import { type PatinaClient, PatinaError } from "../../client/client.ts";
 import { pause } from "../../client/repeat.ts";
 import { CliError, type ExitCode, exitCodes, systemReason } from "../common/exit-codes.ts";
-import { clientPerNode, exitCodeOf, isTokenFixed, type NodeFlags } from "../common/find-node.ts";
+import {
+  clientPerNode,
+  exitCodeOf,
+  hasToken,
+  isTokenFixed,
+  type NodeFlags,
+} from "../common/find-node.ts";
 import type { Terminal } from "../common/terminal.ts";
 import { confirmChanges } from "./confirmations.ts";
 import { FollowUps } from "./follow-up.ts";
@@ -34,6 +40,8 @@ interface Shared {
   readonly followUps: FollowUps;
   readonly limits: ShellLimits;
   readonly flags: TemplateFlags;
+  /** Whether the rows are read with an API token, so that not every user of the host may see them. */
+  readonly isPrivate: boolean;
 }
 
 /** Rejected queries are retried, because they may succeed later, for example after a schema change. */
@@ -65,7 +73,8 @@ export async function templateCommand(
   stopped.signal.addEventListener("abort", close);
   const limits = { seconds: flags.commandTimeout, stopped: stopped.signal };
   const followUps = new FollowUps(limits, flags.commandInterval * 1000);
-  const shared = { clients, terminal, followUps, limits, flags };
+  const isPrivate = hasToken(flags);
+  const shared = { clients, terminal, followUps, limits, flags, isPrivate };
   try {
     if (flags.once !== true) {
       await Promise.all(jobs.map((job) => new LiveTemplate(job, shared, stopped.signal).run()));
@@ -111,7 +120,7 @@ async function update(
   template: TemplateFile,
   source: RowSource,
   { target, checks, mode }: Job,
-  { flags, limits }: Shared,
+  { flags, limits, isPrivate }: Shared,
 ): Promise<boolean> {
   const text = await template.render();
   // Partials are known only after rendering.
@@ -124,7 +133,7 @@ async function update(
     if (mode !== null) await setMode(target, mode);
     return false;
   }
-  await replaceFile(target, text, mode, async (fresh) => {
+  await replaceFile(target, text, { mode, isPrivate }, async (fresh) => {
     for (const check of checks) {
       const outcome = await runShell(check, limits, { NEW_FILE: fresh });
       if (outcome !== null) throw new Error(`the check of the new file ${outcome}: ${check}`);

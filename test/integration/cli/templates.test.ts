@@ -154,6 +154,7 @@ test("a token file is read again after a rotation, and a token that cannot chang
   const byFile = templates(cluster, "--token-file=token", "t.liquid:by-file");
   const fixed = templates(cluster, "--token=first", "t.liquid:fixed");
   await expect.poll(() => [text("by-file"), text("fixed")]).toEqual(["0", "0"]);
+  expect(["by-file", "fixed"].map((name) => statSync(at(name)).mode & 0o007)).toEqual([0, 0]);
   await accept("second");
   await expect.poll(() => byFile.said.at(-1)?.error ?? "").toContain("invalid token");
   writeFileSync(at("token"), "second");

@@ -21,7 +21,8 @@ const terminal = { ...processTerminal({ quiet: true }), print: () => {} };
 const writers = {
   "token revoke": (config: string) => tokenRevokeCommand("old", { config }, terminal),
   tls: (path: string) => writeFiles([{ path, text: "new", secret: true }], true, ""),
-  template: (path: string) => replaceFile(path, "new", null, async () => {}),
+  template: (path: string) =>
+    replaceFile(path, "new", { mode: null, isPrivate: false }, async () => {}),
 };
 
 function linked(): { readonly link: string; readonly file: string } {
