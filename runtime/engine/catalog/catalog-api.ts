@@ -99,8 +99,9 @@ export class CatalogApi {
     const definitions = definitionsOf(body);
     requireRegister(principal, definitions);
     const { registry } = this.#catalog;
-    for (const { id, address } of definitions.instances) {
-      const why = whyNoHost(address);
+    for (const { id, service, address } of definitions.instances) {
+      const isPadded = service !== service.trim();
+      const why = isPadded ? "remove the white space around its name" : whyNoHost(address);
       if (why !== null) throw new ServiceError("bad_parameter", `instance ${id}: ${why}`);
     }
     registry.register(definitions, "api", true);

@@ -80,6 +80,7 @@ test("CA14: a host is drained from any node, also while it is down, and stays so
     expect((await register(a, { name: "odd", address: "10.0.0.7:80" })).text).toContain(
       "has a port",
     );
+    expect((await register(a, { name: "odd " })).text).toContain("white space");
     await a.consul("PUT", "/v1/agent/service/register", { name: "odd", address: "http://h" });
     await register(b, { name: "odd", check: { ttl: "1h" } });
     const insert = "INSERT INTO catalog_instances (node, id, service, port)";
