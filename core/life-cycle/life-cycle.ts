@@ -23,6 +23,7 @@ import { JoinWatch, type JoinWatchOptions } from "./join-watch.ts";
 import { catchingUp, stuckMs, transientStates } from "./readiness.ts";
 import { MissedReseed } from "./missed-reseed.ts";
 import { knownMembers } from "./known-members.ts";
+import type { TableComparison } from "./table-comparison.ts";
 import { addressesOf } from "../members/member-view.ts";
 
 export interface LifeCycleState {
@@ -46,6 +47,8 @@ export interface LifeCycleOptions extends JoinWatchOptions {
   readonly sharedVersions: number;
   /** Detects a missed reseed from the handshakes that the host reports to it. The default never detects one. */
   readonly missedReseed?: MissedReseed;
+  /** Without it, the node's tables are taken to agree with its peers'. */
+  readonly tables?: TableComparison;
   readonly rng: Rng;
 }
 
@@ -96,6 +99,7 @@ export class LifeCycle {
   policyFault: string | null = null;
   readonly #replica: Replica;
   readonly #missedReseed: MissedReseed;
+  readonly #tables: TableComparison | undefined;
   readonly #activity: () => number;
   readonly #inquiry: Inquiry;
   readonly #sharedBefore: VersionSet;
@@ -118,6 +122,7 @@ export class LifeCycle {
     const { replica } = options;
     this.#replica = replica;
     this.#missedReseed = options.missedReseed ?? new MissedReseed(null, null);
+    this.#tables = options.tables;
     this.#activity = options.activity;
     this.#inquiry = new Inquiry(replica, options.rng);
     this.#progressMs = this.#steppedMs = nowMs;
@@ -263,9 +268,12 @@ export class LifeCycle {
         idleMs: nowMs - this.#progressMs,
       });
       const [refusal] = membership.aliveCount > 0 ? [] : readiness.refusals(absent, false);
+      this.#tables?.begin(nowMs, this.#sources());
       if (refusal !== undefined || why !== null) return refusal ?? why;
       // A version in quarantine counts as held, but its rows are missing.
       if (this.policyFault !== null) return cannotApply(this.policyFault);
+      const otherTables = this.#tables?.look(nowMs, this.#sources()) ?? null;
+      if (otherTables !== null) return otherTables;
       if (this.#arrival.hasFounded) this.foundedWithout = absent;
       if (this.#arrival.hasOnlyBackup) this.restoredWithout = absent;
       this.#arrival = null;
@@ -283,6 +291,15 @@ export class LifeCycle {
       for (const { compared } of this.#holdings())
         for (const peer of membership.aliveAddresses()) compared.add(peer);
     return why;
+  }
+
+  /** The running peers that have reported complete databases. If there are none, those that found the cluster with this node. */
+  #sources(): Address[] {
+    const { membership, peerHoldings } = this.#replica;
+    const { reports } = peerHoldings;
+    const peers = membership.aliveAddresses().filter((peer) => reports.has(peer));
+    const complete = peers.filter((peer) => reports.get(peer)?.isIncomplete === false);
+    return complete.length > 0 ? complete : peers;
   }
 
   /** Why the node is too far behind to serve (RD08). Only a first comparison with a peer can show that; load never does. */

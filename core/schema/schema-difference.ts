@@ -5,6 +5,7 @@ import {
   type TableSchema,
   declaredPolicy,
 } from "../crdt/schema.ts";
+import { parseTable } from "./parse-schema.ts";
 import { quoteText } from "../sql/quoting.ts";
 import { oneLine } from "../sql/sql-tokens.ts";
 import { isReal, type Value, valuesEqual } from "../crdt/value.ts";
@@ -41,6 +42,31 @@ export function schemaDifferences(
     }
   }
   return differences;
+}
+
+/** The differences by which the same writes give other values. Types and constraints may differ in no more than their spelling. */
+export function contradictions(
+  here: readonly TableSchema[],
+  there: readonly TableSchema[],
+): SchemaDifference[] {
+  return schemaDifferences(here, there).filter((difference) =>
+    difference.what === "type"
+      ? affinityIn(here, difference) !== affinityIn(there, difference)
+      : difference.lasting && !["constraint", "WITHOUT ROWID"].includes(difference.what),
+  );
+}
+
+function affinityIn(tables: readonly TableSchema[], { table, column }: SchemaDifference) {
+  const columns = tables.find(({ name }) => name === table)?.columns;
+  return columns?.find(({ name }) => name === column)?.affinity;
+}
+
+/** Parses each statement separately, so that one that this release cannot read does not hide the others. */
+export function tablesOf(statements: readonly string[]): TableSchema[] {
+  return statements.flatMap((sql) => {
+    const parsed = parseTable(sql);
+    return parsed.ok ? parsed.tables : [];
+  });
 }
 
 function only(

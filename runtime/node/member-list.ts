@@ -53,6 +53,11 @@ export class MemberList {
     return shownMembers(this.#sorted());
   }
 
+  /** Absent members count too, since they have their regions' rows. */
+  get hasSeveralRegions(): boolean {
+    return new Set(this.all().map(({ region }) => region)).size > 1;
+  }
+
   node(addr: Address): LiveNode | null {
     const member = this.#members.get(addr);
     if (member === undefined) return null;

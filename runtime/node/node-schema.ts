@@ -77,6 +77,8 @@ export class NodeSchema {
 
   /** Applies the node's own schema files, all or nothing. */
   async migrate(schema: readonly SchemaSource[]): Promise<MigrateReply> {
+    const why = this.differences.whyContradicted(sharedStatements(schema.map(({ text }) => text)));
+    if (why !== null) return { type: "refused", why };
     const reply = await this.#options.net.call("migrate", schema);
     if (reply.type === "migrated") this.take(reply.schema, reply.changed);
     return reply;
@@ -135,10 +137,7 @@ export class NodeSchema {
     if (copied.length > 0) check(held);
     if (converted.length > 0 && absent.length > 0 && given.options.absent !== true)
       throw absentRefusal(converted, absent);
-    const regions = new Set(
-      members.all().flatMap(({ state, region }) => (state === "left" ? [] : region)),
-    );
-    if (uncounted.length > 0 && regions.size > 1 && !given.options.destructive)
+    if (uncounted.length > 0 && members.hasSeveralRegions && !given.options.destructive)
       throw uncountedRefusal(uncounted);
     if (copied.length > 0) check(await this.#announceCommit(claim));
     const notes = absent.length > 0 && claim.tables.size > 0 ? [absentNote(absent)] : [];

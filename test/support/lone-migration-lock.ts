@@ -9,6 +9,7 @@ export function loneMigrationLock(): NodeMigrationLock {
     release() {},
     terminate() {},
     async ready() {},
+    hasOtherRegions: () => false,
   };
   return new NodeMigrationLock(new Fences(null as never, "n0"), network, () =>
     actorId("1".repeat(32)),

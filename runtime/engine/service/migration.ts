@@ -23,6 +23,7 @@ import type { Claim } from "./migration-lock/claim.ts";
 import {
   type MigratingClient,
   refusalFor,
+  regionsRefusal,
   type TablesAtStake,
   tablesAtStake,
 } from "./migration-lock/migration-work.ts";
@@ -181,6 +182,10 @@ export class Migration {
 
   async #fence(uses: NonNullable<ReplayReport["uses"]>, options: RunOptions): Promise<void> {
     this.#uses = uses;
+    const { inOtherRegions } = uses;
+    const isIgnored = options.ignoresOtherRegions === true;
+    if (inOtherRegions.length > 0 && !isIgnored && this.#migrationLock.hasOtherRegions)
+      throw regionsRefusal(inOtherRegions);
     for (const table of uses.tables) this.#start.claim.tables.add(table);
     await this.#hold(options);
     this.#checkMembers(options.allowedAbsence ?? "none");

@@ -289,6 +289,8 @@ export interface ReplayReport {
     /** The replicated tables and views that the client's own statements write. Each statement counts at least one row. */
     readonly written: readonly (readonly [name: string, rows: number])[];
     readonly hasChangedSchema: boolean;
+    /** What it would leave undone, or do unseen, to the rows that regional tables have in other regions. */
+    readonly inOtherRegions: readonly string[];
   };
 }
 

@@ -67,6 +67,8 @@ export interface RunOptions {
   readonly translatedFor?: readonly string[];
   /** How many members may be absent while a migration writes rows (`patina.allow_absent`). Default: none. */
   readonly allowedAbsence?: AllowedAbsence;
+  /** Whether a migration may disregard the rows of other regions (`patina.ignore_other_regions`). */
+  readonly ignoresOtherRegions?: boolean;
 }
 
 export interface Ran {

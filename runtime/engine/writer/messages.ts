@@ -118,6 +118,7 @@ export type StoreCommand =
   | { readonly type: "saveLineage"; readonly lineage: SavedLineage }
   /** Give up this node's cluster, and its sequence numbers, to join the cluster of `peer` (LN07). */
   | { readonly type: "yield"; readonly peer: Address; readonly lineage: SavedLineage }
+  | { readonly type: "savePeersExcerpt"; readonly excerpt: string }
   | { readonly type: "markRestored" }
   | { readonly type: "saveEpoch"; readonly epoch: number }
   /** Confirms that no other node uses this actor, and records the address at which peers reach this node. */
@@ -301,6 +302,7 @@ export type StoreAnswer =
       readonly node: NodeId;
       readonly epoch: number;
       readonly lineage: SavedLineage | null;
+      readonly peersExcerpt: string | null;
       readonly revocations: readonly Revocation[];
       readonly history: History;
       readonly claims: readonly Claim[];
@@ -371,7 +373,11 @@ export type StoreAnswer =
     }
   /** Unsolicited: sent after client transactions have run, in the order of the work. */
   | { readonly type: "committed"; readonly versions: readonly CommittedVersion[] }
-  | (AllocatorOutput & { readonly type: "ranges"; readonly mandate: Mandate | null })
+  | (AllocatorOutput & {
+      readonly type: "ranges";
+      readonly mandate: Mandate | null;
+      readonly versions: readonly CommittedVersion[];
+    })
   /** Unsolicited: asks for the command `ranges`. */
   | { readonly type: "wantsRanges" }
   /** Unsolicited: sent when the kind of data that the database holds has changed (`history-watch.ts`). */

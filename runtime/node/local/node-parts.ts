@@ -144,6 +144,7 @@ export class NodeParts {
         release: () => void this.net.call("releaseMigrationLock"),
         terminate: (session) => void this.net.call("terminateSession", session),
         ready: () => this.gate.pass(),
+        hasOtherRegions: () => this.members.hasSeveralRegions,
       },
       () => this.state.actorId as ActorId,
     );

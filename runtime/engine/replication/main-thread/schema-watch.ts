@@ -3,11 +3,12 @@
  * or column that only some nodes have is logged as info while nodes keep changing, and as a warning once they stop. Any
  * other difference, such as a column's type, is a warning at once: a reload neither causes nor fixes it.
  */
-import { parseTable } from "../../../../core/schema/parse-schema.ts";
 import {
+  contradictions,
   describeDifference,
   type SchemaDifference,
   schemaDifferences,
+  tablesOf,
 } from "../../../../core/schema/schema-difference.ts";
 import type { TableSchema } from "../../../../core/crdt/schema.ts";
 import { uniqueDifferences, uniqueIndex } from "../unique-differences.ts";
@@ -55,6 +56,8 @@ interface Other {
   askedMs: number;
   /** How the peer's schema differs. Undefined if it was not asked yet; null if it did not answer. */
   differences: readonly SchemaDifference[] | null | undefined;
+  /** Those of its tables that this node lacks, or of which it lacks a column. */
+  ahead?: readonly TableSchema[];
 }
 
 export class SchemaWatch {
@@ -84,6 +87,21 @@ export class SchemaWatch {
       if (differs(other) && this.#options.isHere(peer)) count++;
     }
     return count;
+  }
+
+  /** Why this node must not take these tables: a running peer has defined one of the new tables or columns in another way (SC27). */
+  whyContradicted(statements: readonly string[]): string | null {
+    for (const [peer, { ahead = [], differences }] of this.#others) {
+      if (ahead.length === 0 || !this.#options.isHere(peer)) continue;
+      const lacking = differences?.filter(isOnlyThere) ?? [];
+      const found = contradictions(tablesOf(statements), ahead).filter(({ table, column }) =>
+        lacking.some((one) => one.table === table && (one.column ?? column) === column),
+      );
+      if (found.length === 0) continue;
+      const name = this.#options.nameOf(peer);
+      return `${name} has another definition (${listed(found.map(describeDifference), "; ")}), so the same writes would give different rows: use the files of ${name}, and then make the change with patina schema apply`;
+    }
+    return null;
   }
 
   /** A digest showed a peer's schema hash. `hash` is null if it matches this node's. */
@@ -213,7 +231,10 @@ export class SchemaWatch {
       return;
     }
     const same = other.differences?.length === 0;
-    other.differences = [...schemaDifferences(tablesOf(own), tablesOf(theirs)), ...uniques];
+    const tables = tablesOf(theirs);
+    other.differences = [...schemaDifferences(tablesOf(own), tables), ...uniques];
+    const lacking = new Set(other.differences.filter(isOnlyThere).map(({ table }) => table));
+    other.ahead = tables.filter(({ name }) => lacking.has(name));
     if (same !== (other.differences.length === 0)) this.#lastChangeMs = nowMs;
   }
 
@@ -290,6 +311,10 @@ function differs({ alike, differences }: Other): boolean {
   return differences === undefined ? !alike : differences?.length !== 0;
 }
 
+function isOnlyThere({ what, here }: SchemaDifference): boolean {
+  return here === null && (what === "table" || what === "column");
+}
+
 function isDue(nowMs: number, { askedMs, differences }: Other): boolean {
   return nowMs - askedMs >= (differences?.length === 0 ? stuckAfterMs : askAgainMs);
 }
@@ -298,12 +323,4 @@ function listed(all: readonly string[], between = ", "): string {
   const more = all.length - maxListed;
   const shown = all.slice(0, maxListed).join(between);
   return more > 0 ? `${shown}${between}${more} more` : shown;
-}
-
-/** Parses each statement separately, so that one that this release cannot read does not hide the others. */
-function tablesOf(statements: readonly string[]): TableSchema[] {
-  return statements.flatMap((sql) => {
-    const parsed = parseTable(sql);
-    return parsed.ok ? parsed.tables : [];
-  });
 }

@@ -238,7 +238,13 @@ export class NetNode {
       net: this.#options,
       self: address,
       admission: this.#admission,
+      questions: this.#requests.questions,
       lineage: opened.lineage,
+      peersExcerpt: {
+        saved: opened.peersExcerpt,
+        save: async (excerpt) =>
+          (await this.#parts.store?.call({ type: "savePeersExcerpt", excerpt }))?.type === "done",
+      },
       isComplete: opened.isComplete && !isImage,
       isRestored: opened.isRestored || isImage,
       saveComplete: async (isComplete) =>

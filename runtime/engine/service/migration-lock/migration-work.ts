@@ -41,6 +41,12 @@ function isOnlyRecord(
   return rows === 1 && read.includes(table) && (hasChangedSchema || owesRecord);
 }
 
+/** The tool records the migration for the whole cluster, so it would never run in the other regions (TU16). */
+export function regionsRefusal(effects: readonly string[]): TransactionError {
+  const way = "write those rows in each region yourself, and SET patina.ignore_other_regions = on";
+  return new TransactionError("absent", [...effects, way].join("; "));
+}
+
 /** Builds the error for absent members. Many tools do not show hints, so the message itself names the setting that overrides it. */
 export function refusalFor(
   { kind, members }: Obstacle,

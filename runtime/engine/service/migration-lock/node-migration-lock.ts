@@ -31,6 +31,7 @@ interface Network {
   terminate(session: number): void;
   /** A node that is still joining does not know the members. @throws ServiceError */
   ready(): Promise<void>;
+  hasOtherRegions(): boolean;
 }
 
 /** What the network thread asks of the main thread, through which all clients' writes pass. */
@@ -60,6 +61,10 @@ export class NodeMigrationLock {
     this.fences = fences;
     this.#network = network;
     this.#actor = actor;
+  }
+
+  get hasOtherRegions(): boolean {
+    return this.#network.hasOtherRegions();
   }
 
   committed(version: number): void {

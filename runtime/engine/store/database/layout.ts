@@ -40,6 +40,7 @@
  * - `patina_began`: when the database was last empty (`began.ts`).
  * - `patina_revoked`: the revoked members (`revocation-table.ts`).
  * - `patina_lineage`: the marks by which the node recognizes its cluster (`lineage-table.ts`).
+ * - `patina_peers`: a few members, in case the file of known peers is lost (`writer/process/start/peers-excerpt.ts`).
  * - `patina_policy_versions`: the versions of merge policies that its log may have (`writer/process/start/stored-policies.ts`).
  * - `patina_complete`: whether it has held all of the cluster's data (`complete.ts`).
  * - `patina_ranges`: the numbers that sequences may give on this node (`number-pool.ts`).

@@ -121,6 +121,14 @@ export class OwnVersions {
     return this.receive(wallMs, writer.chunks);
   }
 
+  /** Writes two brackets with nothing between them. */
+  writeEmptyGroup(wallMs: number): CommitOutcome {
+    const writer = new CopyWriter(this.#engine, wallMs);
+    writer.addBracket();
+    writer.addBracket();
+    return this.receive(wallMs, writer.chunks);
+  }
+
   /** Records what a migration's statements did. Call within `enclose`. @param result a chunk of their version */
   writeConversion(
     wallMs: number,

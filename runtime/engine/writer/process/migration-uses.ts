@@ -59,6 +59,7 @@ export class MigrationUses {
   readonly #recorded = new Set<string>();
   readonly #rowsWritten = new Map<string, number>();
   readonly #shownBefore: ReadonlySet<string>;
+  readonly #inOtherRegions = new Set<string>();
   #hasChangedSchema = false;
 
   /** @param shown the case-folded names of the tables that the client has read before */
@@ -87,6 +88,7 @@ export class MigrationUses {
       converted: [...names],
       written: [...this.#rowsWritten],
       hasChangedSchema: this.#hasChangedSchema,
+      inOtherRegions: [...this.#inOtherRegions],
     };
   }
 
@@ -101,6 +103,21 @@ export class MigrationUses {
   takeSteps(): readonly ConversionStep[] {
     this.#recorded.clear();
     return this.#steps.splice(0);
+  }
+
+  /** Whether the table is regional and existed before the migration, so that other regions may have rows of it. */
+  hasRowsElsewhere(id: string): boolean {
+    return this.#former.get(id)?.schema.regional === true;
+  }
+
+  /** Records what a change of the schema does to the rows of other regions. */
+  reachesOtherRegions(effects: readonly string[]): void {
+    for (const effect of effects) this.#inOtherRegions.add(effect);
+  }
+
+  #missesOtherRegions(id: string, what: "changed" | "copied"): void {
+    if (!this.hasRowsElsewhere(id)) return;
+    this.#inOtherRegions.add(`rows of ${this.#useOf(id).name} in other regions are not ${what}`);
   }
 
   changedSchema(before: readonly SchemaObject[], anew: readonly Successor[]): void {
@@ -151,6 +168,7 @@ export class MigrationUses {
     }
     use.hasDeleted ||= event === "DELETE";
     use.statements++;
+    this.#missesOtherRegions(own, "changed");
     this.#changed(use, statement, isClosed, isRewrite);
     if (event === "UPDATE" && isClosed && this.#onlyFills(use, own, sql)) return;
     use.isChanged = true;
@@ -170,6 +188,7 @@ export class MigrationUses {
 
   #written(id: string): void {
     const table = statementOf(this.#engine.db, this.#useOf(id).name);
+    this.#missesOtherRegions(id, "changed");
     this.#recordOnce({ kind: "written", table });
   }
 
@@ -177,6 +196,7 @@ export class MigrationUses {
     const use = this.#useOf(id);
     const table = statementOf(this.#engine.db, use.name);
     use.isCopied = true;
+    this.#missesOtherRegions(id, "copied");
     this.#recordOnce({ kind: "copied", table, columns: [...statementColumns(sql, table).read] });
   }
 

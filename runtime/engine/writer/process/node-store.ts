@@ -34,6 +34,7 @@ import type {
   SchemaUndoOptions,
 } from "../../service/node-service.ts";
 import { canariesOf, carryOut } from "./canaries.ts";
+import type { AllocatorInput } from "../../../../core/sequence/allocator.ts";
 import { ClusterNumbers } from "./cluster-numbers.ts";
 import { GroupRunner, versionsOf } from "./group-runner.ts";
 import { Maintenance, type ScrubTimes } from "./maintenance.ts";
@@ -338,6 +339,15 @@ export class NodeStore {
   backfill(work: Backfill): Extract<StoreAnswer, { type: "backfilled" }> {
     const [outcome, rest] = this.sqlite.schemaChanges.schemaWriter.backfill(Date.now(), work);
     return { type: "backfilled", versions: versionsOf(outcome), rest };
+  }
+
+  /** A loan takes version numbers, so that peers reveal a disk image from before it, which would still own the numbers (SQ17). */
+  stepNumbers(input: AllocatorInput): Extract<StoreAnswer, { type: "ranges" }> {
+    const output = this.numbers.step(input);
+    const hasLent = output.sends.some(([, one]) => one.kind === "lent" && one.ranges.length > 0);
+    const { own } = this.sqlite.schemaChanges;
+    const versions = hasLent ? versionsOf(own.writeEmptyGroup(Date.now())) : [];
+    return { type: "ranges", ...output, versions };
   }
 
   /** Undoes the last change still in effect, whoever made it. */

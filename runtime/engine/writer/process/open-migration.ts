@@ -20,6 +20,7 @@ import type { ReplayRun } from "../../service/replay-run.ts";
 import type { RepeatableFunctions } from "../../store/repeatable-functions.ts";
 import type { KeptRehearsal } from "../precedence.ts";
 import { keptSeconds } from "./packed-result.ts";
+import { uncountedEffects } from "./schema-plan.ts";
 import { MigrationUses } from "./migration-uses.ts";
 import { transactionPragma } from "../../../base/sqlite/text/refused-statements.ts";
 import { storedSchema } from "../../store/file/stored-statements.ts";
@@ -147,6 +148,8 @@ export class OpenMigration implements KeptRehearsal {
     const before = storedSchema(store.engine.db);
     try {
       refuseChange(store, sources);
+      const uses = this.#uses;
+      uses.reachesOtherRegions(uncountedEffects(store, sources, (id) => uses.hasRowsElsewhere(id)));
       // No node may apply the change without the rows that were written to make it possible.
       this.#take(
         store.changeSchema(Date.now(), sources, {

@@ -173,7 +173,12 @@ export function rekeyedTables(store: SqliteStore, schema: readonly SchemaSource[
 }
 
 /** What the change may do to regional rows in other regions, which this node can neither count nor write. @throws SchemaRefusedError */
-export function uncountedEffects(store: SqliteStore, schema: readonly SchemaSource[]): string[] {
+export function uncountedEffects(
+  store: SqliteStore,
+  schema: readonly SchemaSource[],
+  hasRowsElsewhere = (id: string): boolean => store.engine.byId.get(id)?.schema.regional === true,
+): string[] {
+  if (!store.engine.byId.keys().some(hasRowsElsewhere)) return [];
   const { before, after } = settled(store, schema);
   const known = new Set(before.map(({ name }) => foldCase(name)));
   const texts = new Set(before.map(({ sql }) => oneLine(sql)));
@@ -185,7 +190,7 @@ export function uncountedEffects(store: SqliteStore, schema: readonly SchemaSour
     .map(({ table }) => foldCase(table));
   return replicatedIn(after).flatMap((table) => {
     const old = store.engine.byId.get(idOf(table))?.schema;
-    if (old?.regional !== true) return [];
+    if (old === undefined || !hasRowsElsewhere(idOf(table))) return [];
     const rows = `rows of ${table.name} in other regions`;
     const columns = withConstants(table).columns.flatMap((column) => {
       const was = columnById(old, idOf(column));

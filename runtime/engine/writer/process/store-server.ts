@@ -51,6 +51,7 @@ import { thresholds } from "../../../base/process/thresholds.ts";
 import { classOfCode } from "../../../base/sqlite/error-class.ts";
 import { addedLabel } from "../../store/schema/change-summary.ts";
 import type { History } from "../../../../core/lineage/greeting.ts";
+import { readPeersExcerpt, writePeersExcerpt } from "./start/peers-excerpt.ts";
 import { readLineage, writeLineage } from "../../store/database/lineage-table.ts";
 import { readRevocations, writeRevocation } from "../../store/database/revocation-table.ts";
 import { foldCase } from "../../../../core/schema/parse-schema.ts";
@@ -254,7 +255,7 @@ export class StoreServer {
       case "ranges":
         // Until the actor is settled, the file's numbers may be another node's.
         if (!this.#isAdmitted) return { type: "done" };
-        return { type: "ranges", ...node.numbers.step(command) };
+        return node.stepNumbers(command);
       case "saveLineage":
         writeLineage(store.engine.db, command.lineage);
         return { type: "done" };
@@ -263,6 +264,9 @@ export class StoreServer {
           return { type: "failed", why: "the node has given keys meanwhile", code: "schema" };
         node.numbers.yieldTo(command.peer);
         writeLineage(store.engine.db, command.lineage);
+        return { type: "done" };
+      case "savePeersExcerpt":
+        writePeersExcerpt(store.engine, command.excerpt);
         return { type: "done" };
       case "markRestored":
         markRestored(store.engine.db);
@@ -427,6 +431,7 @@ export class StoreServer {
       node: store.nodeId,
       epoch: store.epoch,
       lineage: readLineage(store.engine.db),
+      peersExcerpt: readPeersExcerpt(store.engine),
       revocations: readRevocations(store.engine.db),
       history: this.#history.history,
       claims: store.engine.numbers.ranges.claims,

@@ -122,6 +122,7 @@ export class Pipeline {
         locksCluster: settings.locksCluster,
         translatedFor: this.#schema,
         allowedAbsence: settings.allowedAbsence,
+        ignoresOtherRegions: settings.get("patina.ignore_other_regions") === "on",
         signal: interrupt.arm(null, this.#controller),
       };
       this.isCommitting = isLast;

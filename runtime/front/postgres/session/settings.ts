@@ -154,6 +154,7 @@ const unreported: readonly Row[] = [
   ["patina.allow_absent", "off", absence],
   ["patina.commit_timeout", "5s", duration],
   ["patina.idle_in_migration_timeout", "30s", duration],
+  ["patina.ignore_other_regions", "off", flag],
   ["patina.lock_scope", "cluster", oneOf("cluster", "node")],
   ["patina.migration", "off", flag],
   ["lc_collate", "C"],

@@ -160,3 +160,31 @@ test.each([
       expect(cluster.log(0)).toMatch(/continues under a new id.*an older copy/);
     }),
 );
+
+test("SQ17: a machine that is rolled back to an image from before a loan gives none of the lent numbers", () =>
+  simulated(async () => {
+    const schema = "CREATE TABLE item (id SMALLSERIAL PRIMARY KEY, v TEXT);";
+    const cluster = await plannedCluster({ nodes: 2, plaintext: true, schema });
+    const writes = new Writes(cluster, poll);
+    const startFirst = () => cluster.start(0, ["--set", "gossip.bootstrap="]);
+    const { dbPath } = cluster.plan(0);
+    await startFirst();
+    await cluster.start(1);
+    await writes.reservesFill();
+    const inode = inodeOf(cluster, 0);
+    await cluster.node(0).end("SIGTERM");
+    copyDatabase(dbPath, `${dbPath}.image`);
+    // The first node writes nothing, and only lends.
+    await startFirst();
+    for (let k = 0; k < 10; k++) await writes.insert(1, "item", 1000);
+    await cluster.agree();
+    await cluster.node(0).end("SIGTERM");
+    copyDatabase(`${dbPath}.image`, dbPath);
+    Object.assign(inodeOf(cluster, 0), inode);
+    cluster.host(0).machine.disk.write("/proc/sys/kernel/random/boot_id", "another-run");
+    await startFirst();
+    await cluster.agree();
+    await writes.insert(0, "item", 100);
+    await writes.expectAllKept();
+    expect(cluster.log(0)).toMatch(/continues under a new id.*an older copy/);
+  }));

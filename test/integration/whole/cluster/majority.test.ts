@@ -1,4 +1,5 @@
 /** What speaks for the cluster succeeds only if it is true, on every side of a partition. */
+import { rmSync, writeFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { ports } from "../../../../runtime/lab/whole/hosts/host.ts";
 import { kvSchema } from "../../../support/kv-schema.ts";
@@ -108,3 +109,29 @@ test("WT14, MR06: Consul's consistent reads are current or refused, and stale on
     await poll(async () => (await ask(2, "status/leader")).json()).not.toBe("");
     expect(await read(2, "consistent")).toBe("d");
   }));
+
+test.each([
+  ["lost", (path: string) => rmSync(path)],
+  ["damaged", (path: string) => writeFileSync(path, "{")],
+])(
+  "MR09: a node without bootstrap nodes whose file of peers is %s decides nothing alone",
+  (_, harm) =>
+    simulated(async () => {
+      const cluster = await plannedCluster({ nodes: 3 });
+      const startFirst = () => cluster.start(0, ["--set", "gossip.bootstrap="]);
+      const claim = "UPDATE kv SET v = 'ada' WHERE k = 'seat' AND v IS NULL";
+      await startFirst();
+      await Promise.all([1, 2].map((i) => cluster.start(i)));
+      await cluster.node(1).commit(["INSERT INTO kv VALUES ('seat', NULL)"]);
+      await cluster.agree();
+      await sleep(2000);
+      await cluster.stop(0);
+      harm(`${cluster.plan(0).dbPath}-peers`);
+      cluster.cut([[0], [1, 2]]);
+      await startFirst();
+      for (const wait of ["all", "decided"])
+        expect(await statusOf(cluster, 0, claim, wait)).toBe(202);
+      cluster.heal();
+      await poll(() => statusOf(cluster, 0, claim, "decided")).toBe(200);
+    }),
+);

@@ -127,3 +127,35 @@ test("RG08, RG10, RG11: a region purges its deleted rows, and a node that moves 
     ).toBe(true);
     await poll(near(ams)).toEqual(rows.slice(1));
   }));
+
+test("TU16: a migration that cannot reach the rows of other regions is refused, unless its session accepts that", () =>
+  simulated(async () => {
+    const cluster = await plannedCluster({ nodes: 2, schema });
+    const regions = ["ams", "iad"];
+    await Promise.all(regions.map((one, i) => cluster.start(i, ["--set", `gossip.region=${one}`])));
+    await cluster.meet();
+    for (const node of cluster.nodes) await node.commit(["INSERT INTO near VALUES ('a', '1')"]);
+    const session = cluster.host(0).session("migrate");
+    const addPlan = "ALTER TABLE near ADD plan text DEFAULT 'free'";
+    const refused = [
+      [`${addPlan}; ALTER TABLE near ALTER plan DROP DEFAULT`, "get its new default"],
+      ["ALTER TABLE near ADD w text; UPDATE near SET w = v", "are not changed"],
+      ["CREATE TABLE t (k text PRIMARY KEY); INSERT INTO t SELECT k FROM near", "are not copied"],
+      ["CREATE UNIQUE INDEX u ON near (v)", "may set aside"],
+    ] as const;
+    for (const [sql, why] of refused)
+      await expect(session.query(sql)).rejects.toThrow(
+        new RegExp(`${why}.*SET patina.ignore_other_regions = on`),
+      );
+    await session.query(`${addPlan}; UPDATE kv SET v = k`);
+    await poll(() => cluster.node(1).rows("SELECT * FROM near")).toEqual([["a", "1", "free"]]);
+
+    await cluster.node(1).commit(["UPDATE near SET plan = plan"]);
+    await session.query("SET patina.ignore_other_regions = on");
+    await session.query("ALTER TABLE near ALTER plan SET DEFAULT 'trial'");
+    await cluster
+      .node(0)
+      .commit(["INSERT INTO kv VALUES ('done', '')"], "?wait=all&wait_timeout=60");
+    for (const node of cluster.nodes)
+      expect(await node.rows("SELECT plan FROM near")).toEqual([["free"]]);
+  }));

@@ -1,8 +1,8 @@
 /**
  * Keeps the peers that this node knew in a file beside its database. The node contacts them after a restart, so that even the node
- * that all others name as their bootstrap node can find the cluster. The file is optional: if anything is wrong with it, the node
- * starts without it. It also holds the records of members (`core/members`), the "rolls" of members among which the migration lock
- * counts a majority (`core/migration-lock`), and whether the members refuse this node, or have been reseeded without it.
+ * that all others name as their bootstrap node can find the cluster. It also holds the records of members (`core/members`), the
+ * "rolls" of members among which the migration lock counts a majority (`core/migration-lock`), and whether the members refuse this
+ * node, or have been reseeded without it. If the file is missing or damaged, the node starts with an excerpt from its database.
  */
 import { open, rename } from "node:fs/promises";
 import { dirname } from "node:path";
@@ -28,6 +28,8 @@ const settleMs = 1000;
 const maxBytes = 64 * 1024 * 1024;
 /** The interval of periodic saves. A crash extends the wait for absent members by at most this much. */
 const saveEveryMs = 10 * 60_000;
+/** One member keeps a node from taking itself for a majority. A few help it to find the rest, and seldom change in a large fleet. */
+const membersInExcerpt = 3;
 
 const absentMembers = v.array(
   v.object({
@@ -78,8 +80,16 @@ export type SavedExclusion = v.InferOutput<typeof exclusion>;
 
 const reseedNotice = v.object({ peer: v.string(), id: count });
 
+/** The database's copy of a few members, in the format of the file. */
+export interface PeersExcerpt {
+  readonly saved: string | null;
+  /** @returns whether it was stored */
+  save(excerpt: string): Promise<boolean>;
+}
+
 export interface KnownPeersOptions {
   readonly dbPath: string;
+  readonly excerpt?: PeersExcerpt;
   readonly clusterId: number;
   /** The other members that are alive. */
   alive(): readonly Address[];
@@ -107,7 +117,7 @@ export function knownPeersPath(dbPath: string): string {
  */
 export function carryRetired(dbPath: string): (reseedId: number) => Promise<void> {
   const path = knownPeersPath(dbPath);
-  const { retired } = read(path, null);
+  const { retired } = read(path, null) ?? noPeers;
   return async (reseedId) => {
     if (retired.length === 0) return;
     const file = { cluster_id: reseedId, protocol: protocolVersion, seen: {}, retired };
@@ -131,17 +141,20 @@ export class KnownPeers {
   readonly #options: KnownPeersOptions;
   readonly #path: string;
   /** When each peer was last seen, in ms since 1970. */
-  #seen: Map<Address, number>;
+  #seen: ReadonlyMap<Address, number>;
   #absent: readonly AbsentMember[];
   readonly #saving = setInterval(() => this.#save(), saveEveryMs).unref();
   #timer: NodeJS.Timeout | null = null;
   #writing: Promise<void> = Promise.resolve();
   #written = "";
+  #excerpt: string | null;
 
   constructor(options: KnownPeersOptions) {
     this.#options = options;
     this.#path = knownPeersPath(options.dbPath);
-    const saved = read(this.#path, options.clusterId);
+    this.#excerpt = options.excerpt?.saved ?? null;
+    const saved =
+      read(this.#path, options.clusterId) ?? parse(this.#excerpt, options.clusterId) ?? noPeers;
     const { seen, absent, members, retired, shared = 0, excluded = null } = saved;
     this.#seen = seen;
     this.saved = this.addresses;
@@ -207,6 +220,7 @@ export class KnownPeers {
     const all = new Map([...seen, ...alive.map((one) => [one, nowMs] as const)]);
     this.#seen = latest(all);
     const members = this.#options.members() ?? this.members;
+    if (!this.#isClosed) void this.#saveExcerpt(members);
     const excluded = this.#options.excluded?.() ?? undefined;
     const reseed = this.#options.reseed?.() ?? undefined;
     const count = all.size + this.#absent.length + members.length + this.members.length;
@@ -240,6 +254,25 @@ export class KnownPeers {
         this.#options.failed((error as Error).message);
       });
   }
+
+  async #saveExcerpt(all: readonly FormerMember[]): Promise<void> {
+    if (all.length === 0 && this.#excerpt === null) return;
+    const members = all
+      .toSorted((a, b) => (a.address < b.address ? -1 : 1))
+      .slice(0, membersInExcerpt)
+      .map((one) => ({ ...one, epoch: 0 }));
+    const seen = Object.fromEntries(members.map(({ address }) => [address, 0]));
+    const { clusterId, excerpt } = this.#options;
+    const text = JSON.stringify({
+      cluster_id: clusterId,
+      protocol: protocolVersion,
+      seen,
+      members,
+    });
+    if (text === this.#excerpt) return;
+    this.#excerpt = text;
+    if ((await excerpt?.save(text)) === false) this.#excerpt = "";
+  }
 }
 
 /** Sorts the most recent first, and drops entries that are too old or too many. */
@@ -249,12 +282,8 @@ function latest(seen: ReadonlyMap<Address, number>): Map<Address, number> {
   return new Map(sorted.slice(0, 2 * maxRemembered).filter(([, ms]) => newest - ms <= keptMs));
 }
 
-/** @param clusterId null accepts any */
-function read(
-  path: string,
-  clusterId: number | null,
-): {
-  readonly seen: Map<Address, number>;
+interface SavedPeers {
+  readonly seen: ReadonlyMap<Address, number>;
   readonly absent: readonly AbsentMember[];
   readonly members: readonly FormerMember[];
   readonly retired: readonly RetiredMember[];
@@ -262,11 +291,24 @@ function read(
   readonly excluded?: SavedExclusion | undefined;
   readonly reseed?: ReseedNotice | undefined;
   readonly rolls?: Rolls | undefined;
-} {
+}
+
+const noPeers: SavedPeers = { seen: new Map(), absent: [], members: [], retired: [] };
+
+/** @returns null if the file does not exist yet, or is damaged */
+function read(path: string, clusterId: number | null): SavedPeers | null {
+  try {
+    return parse(readFileSync(path, "utf8"), clusterId);
+  } catch {
+    return null;
+  }
+}
+
+/** @param clusterId null accepts any @returns null if the text is damaged */
+function parse(text: string | null, clusterId: number | null): SavedPeers | null {
+  if (text === null || text.length > maxBytes) return null;
   const seen = new Map<Address, number>();
   try {
-    const text = readFileSync(path, "utf8");
-    if (text.length > maxBytes) return { seen, absent: [], members: [], retired: [] };
     const file = JSON.parse(text) as {
       cluster_id?: unknown;
       protocol?: unknown;
@@ -280,8 +322,7 @@ function read(
       rolls?: unknown;
     };
     // The node was moved to another cluster, so these peers are irrelevant.
-    if (clusterId !== null && file.cluster_id !== clusterId)
-      return { seen, absent: [], members: [], retired: [] };
+    if (clusterId !== null && file.cluster_id !== clusterId) return noPeers;
     for (const [address, ms] of Object.entries(file.seen as object)) {
       if (typeof ms === "number" && parseHostPort(address) !== null) {
         seen.set(address as Address, ms);
@@ -302,8 +343,7 @@ function read(
       rolls: v.parse(v.optional(savedRolls), file.rolls),
     };
   } catch {
-    // The file does not exist yet, or is damaged.
-    return { seen: latest(seen), absent: [], members: [], retired: [] };
+    return null;
   }
 }
 

@@ -10,10 +10,12 @@ import { LifeCycle, type LifeCycleState } from "../../../../../core/life-cycle/l
 import { MissedReseed, type Relation } from "../../../../../core/life-cycle/missed-reseed.ts";
 import { SystemRng } from "../../../../base/process/random.ts";
 import type { NetOptions } from "../../net-messages.ts";
-import { KnownPeers } from "./known-peers.ts";
+import { KnownPeers, type PeersExcerpt } from "./known-peers.ts";
 import { differingIds, unreachedOf } from "./other-cluster.ts";
 import type { ReplicaHost } from "../replica-host.ts";
 import type { Reports } from "../reports.ts";
+import { TableComparison } from "../../../../../core/life-cycle/table-comparison.ts";
+import type { PeerQuestions } from "./peer-questions.ts";
 import { BootstrapWatch } from "./bootstrap-watch.ts";
 import type { Cause } from "../../../transport/transport.ts";
 import { assert } from "../../../../../core/base/assert.ts";
@@ -39,7 +41,9 @@ export interface LifeCycleHostOptions {
   readonly isClockDeciding: () => boolean;
   readonly host: ReplicaHost;
   readonly admission: Admission;
+  readonly questions: Pick<PeerQuestions, "shared" | "askSchema">;
   readonly lineage: SavedLineage | null;
+  readonly peersExcerpt: PeersExcerpt;
   readonly reports: Reports;
 }
 
@@ -84,6 +88,7 @@ export class LifeCycleHost {
     const { membership } = host.replica;
     this.known = new KnownPeers({
       dbPath: net.db.path,
+      excerpt: options.peersExcerpt,
       clusterId: net.gossip.reseedId ?? net.gossip.clusterId,
       alive: () => membership.aliveAddresses(),
       absent: () => (begun ? host.absentMembers() : null),
@@ -105,7 +110,16 @@ export class LifeCycleHost {
     const { addresses } = this.known;
     const lastSeen = addresses.length > 0 ? addresses : ((net.gossip.contacts ?? []) as Address[]);
     const known = lastSeen.filter((address) => address !== self && !gone.has(address));
+    const tables: TableComparison = new TableComparison({
+      own: () => options.questions.shared,
+      ask: (peer) =>
+        void options.questions.askSchema(peer).then((statements) => {
+          tables.heard(peer, statements);
+          this.#pollSoon();
+        }),
+    });
     this.lifeCycle = new LifeCycle(this.#beganMs, {
+      tables,
       replica: host.replica,
       isComplete: options.isComplete,
       isRestored: options.isRestored,

@@ -52,6 +52,11 @@ export class PeerQuestions {
     this.#options = options;
   }
 
+  /** What this node answers when it is asked for its schema. */
+  get shared(): readonly string[] | null {
+    return this.#statements;
+  }
+
   /** `CREATE` statements of this node. */
   set statements(all: readonly string[]) {
     const shared = sharedStatements(all);

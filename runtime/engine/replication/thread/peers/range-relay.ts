@@ -99,6 +99,7 @@ export class RangeRelay {
     if (answer.type !== "ranges") return this.wake(retryMs);
     this.mandate = answer.mandate;
     this.#away = answer.away;
+    for (const { chunks, summary } of answer.versions) this.#parts.host?.committed(chunks, summary);
     for (const [to, message] of answer.sends) this.#send(to, message);
     if (answer.hasLeft) this.#left?.();
     this.wake(answer.delayMs ?? Infinity);

@@ -88,7 +88,7 @@ test("CT03: absent members are kept for the next start, also by a node that is a
   expect(opened(db).absent).toEqual(absent);
   expect(opened(db, [], 8).absent).toEqual([]);
   writeFileSync(knownPeersPath(db), '{"cluster_id":7,"seen":{"a:1":5},"absent":[{"awayMs":"x"}]}');
-  expect([opened(db).addresses, opened(db).absent]).toEqual([["a:1"], []]);
+  expect([opened(db).addresses, opened(db).absent]).toEqual([[], []]);
 });
 
 test("a damaged file, or one of another cluster, is ignored", async () => {
