@@ -23,7 +23,7 @@ import { JoinWatch, type JoinWatchOptions } from "./join-watch.ts";
 import { catchingUp, stuckMs, transientStates } from "./readiness.ts";
 import { MissedReseed } from "./missed-reseed.ts";
 import { knownMembers } from "./known-members.ts";
-import type { TableComparison } from "./table-comparison.ts";
+import type { Reporters, TableComparison } from "./table-comparison.ts";
 import { addressesOf } from "../members/member-view.ts";
 
 export interface LifeCycleState {
@@ -268,11 +268,11 @@ export class LifeCycle {
         idleMs: nowMs - this.#progressMs,
       });
       const [refusal] = membership.aliveCount > 0 ? [] : readiness.refusals(absent, false);
-      this.#tables?.begin(nowMs, this.#sources());
+      this.#tables?.meet(nowMs, this.#reporters());
       if (refusal !== undefined || why !== null) return refusal ?? why;
       // A version in quarantine counts as held, but its rows are missing.
       if (this.policyFault !== null) return cannotApply(this.policyFault);
-      const otherTables = this.#tables?.look(nowMs, this.#sources()) ?? null;
+      const otherTables = this.#tables?.look(nowMs, this.#reporters()) ?? null;
       if (otherTables !== null) return otherTables;
       if (this.#arrival.hasFounded) this.foundedWithout = absent;
       if (this.#arrival.hasOnlyBackup) this.restoredWithout = absent;
@@ -293,13 +293,12 @@ export class LifeCycle {
     return why;
   }
 
-  /** The running peers that have reported complete databases. If there are none, those that found the cluster with this node. */
-  #sources(): Address[] {
+  #reporters(): Reporters {
     const { membership, peerHoldings } = this.#replica;
-    const { reports } = peerHoldings;
-    const peers = membership.aliveAddresses().filter((peer) => reports.has(peer));
-    const complete = peers.filter((peer) => reports.get(peer)?.isIncomplete === false);
-    return complete.length > 0 ? complete : peers;
+    const alive = membership.aliveAddresses();
+    const reporting = (isIncomplete: boolean): Address[] =>
+      alive.filter((peer) => peerHoldings.reports.get(peer)?.isIncomplete === isIncomplete);
+    return { complete: reporting(false), incomplete: reporting(true) };
   }
 
   /** Why the node is too far behind to serve (RD08). Only a first comparison with a peer can show that; load never does. */

@@ -5,7 +5,7 @@ import {
   type TableSchema,
   declaredPolicy,
 } from "../crdt/schema.ts";
-import { parseTable } from "./parse-schema.ts";
+import { foldCase, parseTable } from "./parse-schema.ts";
 import { quoteText } from "../sql/quoting.ts";
 import { oneLine } from "../sql/sql-tokens.ts";
 import { isReal, type Value, valuesEqual } from "../crdt/value.ts";
@@ -49,11 +49,34 @@ export function contradictions(
   here: readonly TableSchema[],
   there: readonly TableSchema[],
 ): SchemaDifference[] {
-  return schemaDifferences(here, there).filter((difference) =>
+  const all = schemaDifferences(here, there);
+  const lasting = all.filter((difference) =>
     difference.what === "type"
       ? affinityIn(here, difference) !== affinityIn(there, difference)
       : difference.lasting && !["constraint", "WITHOUT ROWID"].includes(difference.what),
   );
+  return [...respelledNames(all), ...lasting];
+}
+
+/** SQLite ignores the letter case of a name, but versions do not. So neither node could ever apply the other's writes. */
+function respelledNames(all: readonly SchemaDifference[]): SchemaDifference[] {
+  const missing = all.filter(({ what }) => what === "table" || what === "column");
+  const nameOf = ({ table, column }: SchemaDifference): string => column ?? table;
+  const byName = Map.groupBy(missing, ({ table, column }) =>
+    foldCase(JSON.stringify([table, column])),
+  );
+  return [...byName.values()].flatMap((both) => {
+    const own = both.find(({ there }) => there === null);
+    const other = both.find(({ here }) => here === null);
+    if (own === undefined || other === undefined) return [];
+    return { ...own, what: "name", here: nameOf(own), there: nameOf(other), lasting: true };
+  });
+}
+
+/** Whether the first difference lies within the table or column of the second. */
+export function isPartOf(part: SchemaDifference, whole: SchemaDifference): boolean {
+  if (foldCase(part.table) !== foldCase(whole.table)) return false;
+  return whole.column === null || foldCase(part.column ?? "") === foldCase(whole.column);
 }
 
 function affinityIn(tables: readonly TableSchema[], { table, column }: SchemaDifference) {

@@ -6,6 +6,7 @@
 import {
   contradictions,
   describeDifference,
+  isPartOf,
   type SchemaDifference,
   schemaDifferences,
   tablesOf,
@@ -94,8 +95,8 @@ export class SchemaWatch {
     for (const [peer, { ahead = [], differences }] of this.#others) {
       if (ahead.length === 0 || !this.#options.isHere(peer)) continue;
       const lacking = differences?.filter(isOnlyThere) ?? [];
-      const found = contradictions(tablesOf(statements), ahead).filter(({ table, column }) =>
-        lacking.some((one) => one.table === table && (one.column ?? column) === column),
+      const found = contradictions(tablesOf(statements), ahead).filter((contradiction) =>
+        lacking.some((one) => isPartOf(contradiction, one)),
       );
       if (found.length === 0) continue;
       const name = this.#options.nameOf(peer);

@@ -585,6 +585,7 @@ export class NetRequests {
       reports.log("info", "an operator has declared a member gone for good", { address });
       host.handle({ type: "retire", address });
     }
+    this.#parts.lifeCycleHost?.known.saveNow();
     return { type: "forgotten", addresses: [...absent] };
   }
 

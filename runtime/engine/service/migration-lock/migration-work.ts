@@ -43,7 +43,8 @@ function isOnlyRecord(
 
 /** The tool records the migration for the whole cluster, so it would never run in the other regions (TU16). */
 export function regionsRefusal(effects: readonly string[]): TransactionError {
-  const way = "write those rows in each region yourself, and SET patina.ignore_other_regions = on";
+  const way =
+    "to go on, deal with those rows at a node of each other region, and SET patina.ignore_other_regions = on";
   return new TransactionError("absent", [...effects, way].join("; "));
 }
 

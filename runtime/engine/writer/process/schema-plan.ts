@@ -3,7 +3,7 @@ import { createHash } from "node:crypto";
 import type { ActorId } from "../../../../core/base/ids.ts";
 import { schemaTable } from "../../../../core/schema/schema-rows.ts";
 import { takeApart } from "../../../../core/schema/schema-text.ts";
-import { idOf } from "../../../../core/crdt/schema.ts";
+import { idOf, type TableSchema } from "../../../../core/crdt/schema.ts";
 import { foldCase, parseTable } from "../../../../core/schema/parse-schema.ts";
 import { oneLine } from "../../../../core/sql/sql-tokens.ts";
 import { closing } from "../../../base/closing.ts";
@@ -202,9 +202,15 @@ export function uncountedEffects(
         ? `${rows} that are older than the column ${column.name} get its new default, unless you first write the old one into them there`
         : [];
     });
-    const isIndexed = indexed.includes(foldCase(table.name));
+    const isIndexed =
+      indexed.includes(foldCase(table.name)) || uniqueCount(table) > uniqueCount(old);
     return isIndexed ? [`a new UNIQUE index may set aside ${rows}`, ...columns] : columns;
   });
+}
+
+/** Constraints are counted and not compared, since renaming a column changes their text. */
+function uniqueCount({ constraints }: TableSchema): number {
+  return constraints.filter(({ kind }) => kind === "unique").length;
 }
 
 /** @throws SchemaRefusedError */

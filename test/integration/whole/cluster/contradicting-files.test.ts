@@ -40,6 +40,10 @@ test.each([
     const node = await cluster.start(2, install(cluster, 2, places(columns)));
     await poll(() => readyz(cluster, 2)).toContain(why);
     expect((await cluster.host(2).post("/v1/queries", "SELECT zip FROM place")).status).toBe(503);
+    await Promise.all([0, 1].map((i) => cluster.stop(i)));
+    await sleep(30_000);
+    expect(await readyz(cluster, 2)).toContain(why);
+    await Promise.all([0, 1].map((i) => cluster.start(i)));
 
     await node.end("SIGTERM");
     removeDatabase(cluster.plan(2).dbPath);

@@ -142,6 +142,8 @@ test("TU16: a migration that cannot reach the rows of other regions is refused, 
       ["ALTER TABLE near ADD w text; UPDATE near SET w = v", "are not changed"],
       ["CREATE TABLE t (k text PRIMARY KEY); INSERT INTO t SELECT k FROM near", "are not copied"],
       ["CREATE UNIQUE INDEX u ON near (v)", "may set aside"],
+      ["ALTER TABLE near ADD UNIQUE (v)", "may set aside"],
+      ["ALTER TABLE near ADD u text UNIQUE DEFAULT 'same'", "may set aside"],
     ] as const;
     for (const [sql, why] of refused)
       await expect(session.query(sql)).rejects.toThrow(

@@ -132,6 +132,7 @@ export class KnownPeers {
   readonly sharedVersions: number;
   readonly excluded: SavedExclusion | null;
   readonly reseed: ReseedNotice | null;
+  readonly isFileLost: boolean;
   /** The peers that the file lists. */
   saved: readonly Address[];
   /** The migration lock's sets of voting members, in force and pending. The caller sets this, and the next save stores it. */
@@ -153,8 +154,9 @@ export class KnownPeers {
     this.#options = options;
     this.#path = knownPeersPath(options.dbPath);
     this.#excerpt = options.excerpt?.saved ?? null;
-    const saved =
-      read(this.#path, options.clusterId) ?? parse(this.#excerpt, options.clusterId) ?? noPeers;
+    const file = read(this.#path, options.clusterId);
+    const saved = file ?? parse(this.#excerpt, options.clusterId) ?? noPeers;
+    this.isFileLost = file === null && saved.members.length > 0;
     const { seen, absent, members, retired, shared = 0, excluded = null } = saved;
     this.#seen = seen;
     this.saved = this.addresses;
@@ -220,7 +222,7 @@ export class KnownPeers {
     const all = new Map([...seen, ...alive.map((one) => [one, nowMs] as const)]);
     this.#seen = latest(all);
     const members = this.#options.members() ?? this.members;
-    if (!this.#isClosed) void this.#saveExcerpt(members);
+    void this.#saveExcerpt(members);
     const excluded = this.#options.excluded?.() ?? undefined;
     const reseed = this.#options.reseed?.() ?? undefined;
     const count = all.size + this.#absent.length + members.length + this.members.length;

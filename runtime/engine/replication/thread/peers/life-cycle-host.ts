@@ -56,6 +56,8 @@ const expiredMessage =
   "the node's certificate has expired, so no peer accepts its writes: the log says why no issuer renews it; if it was made by hand, run patina tls rotate and patina reload";
 const unmetMessage =
   "some members known before the restart have not been seen yet: wait=decided answers 202 until they are";
+const fileLostMessage =
+  "the file of known peers is missing or damaged: the node looks for the members that its database names";
 const foundedMessage =
   "the node begins without some bootstrap nodes or members, which have not answered: if they hold data, start them before clients write here";
 const newClusterMessage =
@@ -103,6 +105,7 @@ export class LifeCycleHost {
         }),
     });
     const { absent, retired, members: former } = this.known;
+    if (this.known.isFileLost) reports.log("warn", fileLostMessage);
     options.exclusion?.recall(this.known.excluded);
     this.#missedReseed = new MissedReseed(net.gossip.reseedId, this.known.reseed);
     const gone = new Set(retired.map(({ address }) => address));
