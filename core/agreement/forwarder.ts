@@ -103,6 +103,9 @@ export class Forwarder {
       if (nowMs >= deadlineMs) {
         this.#noteUnanswered(request);
         this.#answer(request, timeout(request));
+      } else if (sent !== null && command.op === "inspect") {
+        // Without this, one lost message would have a running node reported as silent.
+        if (nowMs - sent.atMs > config.requestMs / 2) this.#resend(request, sent);
       } else if (sent !== null && group !== null && !isForNode(command)) {
         const lateMs = nowMs - sent.atMs - (isBlocking(command) ? config.confirmMs : 0);
         if (lateMs > 2 * config.heartbeatMs) this.#seekLeader(group);
@@ -160,6 +163,12 @@ export class Forwarder {
     const id = ++this.#lastId;
     request.sent = { id, to, atMs: this.#context.nowMs };
     this.#sent.set(id, request);
+    this.#context.send(to, { kind: "request", id, command: request.command });
+  }
+
+  /** The message keeps its id, so a slow answer to the first one still counts. */
+  #resend(request: Request, { id, to }: NonNullable<Request["sent"]>): void {
+    request.sent = { id, to, atMs: this.#context.nowMs };
     this.#context.send(to, { kind: "request", id, command: request.command });
   }
 
