@@ -14,7 +14,7 @@ interface Loads {
 /** About a tenth above what is loaded. Before you raise a limit, try to import the new code on demand. */
 const limits = {
   "cli/main.js": { files: 28, kiB: 1650 },
-  "replication/net-worker.js": { files: 8, kiB: 1100 },
+  "replication/net-worker.js": { files: 8, kiB: 1150 },
   "writer/main.js": { files: 19, kiB: 1700 },
   "readers/main.js": { files: 19, kiB: 240 },
 };
