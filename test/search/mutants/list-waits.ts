@@ -102,6 +102,15 @@ export const waitMutants: readonly Mutant[] = [
     ...sales,
   },
   {
+    name: "ready-because-a-peer-lacks-the-table",
+    file: "core/life-cycle/table-comparison.ts",
+    find: "unconfirmed: [...contradicted, ...lacking]",
+    replace: "unconfirmed: [...contradicted, ...lacking.slice(0, 0)]",
+    fault: "a new node serves by contradicting schema files, since one peer has no such table yet",
+    sim: [],
+    tests: ["test/unit/core/life-cycle/table-comparison"],
+  },
+  {
     name: "ready-apart-is-current",
     file: "core/life-cycle/join-watch.ts",
     find: "if (this.#toldApart === null) return true;",
