@@ -350,10 +350,7 @@ export class VersionLog {
       this.#keepTimestamps(taken);
       const first = after + 1;
       after = (rows.at(-1) as StrippedRow).id;
-      // The redo record of a version that stays may hold keys and values that others wrote.
-      this.#statements
-        .get("UPDATE patina_log SET effects = NULL WHERE id BETWEEN ? AND ? AND effects NOT NULL")
-        .run(first, after);
+      this.#clearRedoRecords(first, after);
       yield taken.reduce((work, { count }) => work + count * chunkWork, rows.length);
     }
     for (let after = 0; after < last; ) {
@@ -363,6 +360,24 @@ export class VersionLog {
       after = pack.last;
       yield pack.count;
     }
+  }
+
+  /** Drops the redo records up to log row `last`, which must be flushed. Each step is a transaction of its own. */
+  *dropRedoRecords(last: number): Generator<null, void> {
+    for (let after = 0; ; ) {
+      const row = this.#rowsToStrip(after, last).at(-1);
+      if (row === undefined) return;
+      this.#clearRedoRecords(after + 1, row.id);
+      after = row.id;
+      yield null;
+    }
+  }
+
+  /** The redo record of a version that stays may hold keys and values that others wrote. */
+  #clearRedoRecords(first: number, last: number): void {
+    this.#statements
+      .get("UPDATE patina_log SET effects = NULL WHERE id BETWEEN ? AND ? AND effects NOT NULL")
+      .run(first, last);
   }
 
   /** Earlier releases left a stripped version in its row, with version 0, and its number in place of the checksum. */

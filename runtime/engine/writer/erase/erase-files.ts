@@ -107,6 +107,9 @@ export class FileErasure {
     const isErased = "SELECT 1 FROM patina_erased WHERE actor = ? AND era >= ?";
     if (isTable(db, "patina_erased") && db.prepare(isErased).get(store.actor, era)) return;
     this.askedEra = era;
+    // A row that was written while its hidden cells awaited their turn has left them in that version's redo record.
+    engine.flushNow();
+    yield* engine.log.dropRedoRecords(engine.lastId);
     yield* this.#outcomes.eraseRows((answer) => areCurrentRows(engine, answer));
     store.schemaChanges.undoing.discardOldUndo(0);
     yield* eraseSavedRows(engine, this.#changes());

@@ -150,6 +150,17 @@ test("CT46: nor a value of a concurrent insert, and the cluster comes to rest", 
     expect(lines.join()).not.toContain('change":');
   }));
 
+test("CT46: nor does the log keep it, if the row is written during the purge", () =>
+  onWholeNodes({ schema: users }, async ([a, b, c]) => {
+    const hosts = [a, b, c] as const;
+    await insertAtOnceAndClear(hosts);
+    let isPurged = false;
+    const purge = command(c, "purge", "--timeout", "30").finally(() => (isPurged = true));
+    for (; !isPurged; await sleep(20)) await b.write(["UPDATE users SET passport = NULL"]);
+    await purge;
+    for (const host of hosts) expect(filesWithOthers(folderOf(host), new Set())).toEqual([]);
+  }));
+
 test("CT46: such a value is kept for an absent member, until that is forgotten", () =>
   onWholeNodes(
     { schema: users, settings: { "db.forget_stopped_after_minutes": 1 } },
