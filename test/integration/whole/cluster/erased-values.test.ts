@@ -154,10 +154,9 @@ test("CT46: nor does the log keep it, if the row is written during the purge", (
   onWholeNodes({ schema: users }, async ([a, b, c]) => {
     const hosts = [a, b, c] as const;
     await insertAtOnceAndClear(hosts);
-    let isPurged = false;
-    const purge = command(c, "purge", "--timeout", "30").finally(() => (isPurged = true));
-    for (; !isPurged; await sleep(20)) await b.write(["UPDATE users SET passport = NULL"]);
-    await purge;
+    const purge = command(c, "purge", "--timeout", "30").then(() => "purged");
+    while ((await Promise.race([purge, sleep(20)])) !== "purged")
+      await b.write(["UPDATE users SET passport = NULL"]);
     for (const host of hosts) expect(filesWithOthers(folderOf(host), new Set())).toEqual([]);
   }));
 
