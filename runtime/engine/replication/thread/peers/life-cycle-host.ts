@@ -10,7 +10,7 @@ import { LifeCycle, type LifeCycleState } from "../../../../../core/life-cycle/l
 import { MissedReseed, type Relation } from "../../../../../core/life-cycle/missed-reseed.ts";
 import { SystemRng } from "../../../../base/process/random.ts";
 import type { NetOptions } from "../../net-messages.ts";
-import { KnownPeers, type PeersExcerpt } from "./known-peers.ts";
+import { KnownPeers, knownPeersPath, type PeersExcerpt } from "./known-peers.ts";
 import { differingIds, unreachedOf } from "./other-cluster.ts";
 import type { ReplicaHost } from "../replica-host.ts";
 import type { Reports } from "../reports.ts";
@@ -105,7 +105,8 @@ export class LifeCycleHost {
         }),
     });
     const { absent, retired, members: former } = this.known;
-    if (this.known.isFileLost) reports.log("warn", fileLostMessage);
+    if (this.known.isFileLost)
+      reports.log("warn", fileLostMessage, { file: knownPeersPath(net.db.path) });
     options.exclusion?.recall(this.known.excluded);
     this.#missedReseed = new MissedReseed(net.gossip.reseedId, this.known.reseed);
     const gone = new Set(retired.map(({ address }) => address));

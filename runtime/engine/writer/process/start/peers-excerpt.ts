@@ -3,10 +3,10 @@
  * itself for the only member. The row counts only for the actor that wrote it, so a backup or a snapshot does not pass it on.
  */
 import type { Engine } from "../../../store/database/engine.ts";
+import { isTable } from "../../../store/tables/rowid-clocks.ts";
 
 export function readPeersExcerpt({ db, identity }: Engine): string | null {
-  if (db.prepare("SELECT 1 FROM sqlite_schema WHERE name = 'patina_peers'").get() === undefined)
-    return null;
+  if (!isTable(db, "patina_peers")) return null;
   const select = db.prepare("SELECT excerpt FROM patina_peers WHERE actor = ?").pluck();
   return (select.get(identity.actor) as string | undefined) ?? null;
 }
