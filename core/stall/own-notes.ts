@@ -23,6 +23,9 @@ export const announceAfterMs = 500;
 /** Overflow policy: the oldest change is discarded, and members learn of it only when its row replicates. */
 const maxEntries = 32_768;
 
+const firstOf = (queue: ReadonlyMap<string, number>): number =>
+  queue.values().next().value ?? Infinity;
+
 export class OwnNotes {
   /** Whether `take` would return something new. */
   isChanged = false;
@@ -30,10 +33,12 @@ export class OwnNotes {
   readonly #entries = new Map<string, Entry>();
   /** When to decide on each changed key, earliest first. */
   readonly #undecided = new Map<string, number>();
+  /** When each key that is not stored will have waited too long, earliest first. */
+  readonly #unstored = new Map<string, number>();
   #isFailing = false;
 
   get dueMs(): number {
-    return this.#undecided.values().next().value ?? Infinity;
+    return Math.min(firstOf(this.#undecided), firstOf(this.#unstored));
   }
 
   /** Call when a row changes, and again when it is stored. */
@@ -43,9 +48,11 @@ export class OwnNotes {
     this.#entries.delete(key);
     const entry = { note, changedMs: nowMs, untilMs };
     this.#entries.set(key, entry);
-    // Members prefer an unstored note to their file, where it would hide this change and later ones.
-    if (untilMs === Infinity && note.version !== null) this.#announce(nowMs, entry);
+    // Members prefer a note to their file, where the former note would hide this change.
+    if (nowMs < untilMs && note.version !== null) this.#announce(nowMs, entry);
     if (!this.#undecided.has(key)) this.#undecided.set(key, nowMs + announceAfterMs);
+    if (note.version !== null) this.#unstored.delete(key);
+    else if (!this.#unstored.has(key)) this.#unstored.set(key, nowMs + announceAfterMs);
     if (this.#entries.size > maxEntries)
       this.withdraw(nowMs, this.#entries.keys().next().value as string);
   }
@@ -55,6 +62,7 @@ export class OwnNotes {
     this.isChanged ||= nowMs < (this.#entries.get(key)?.untilMs ?? -Infinity);
     this.#entries.delete(key);
     this.#undecided.delete(key);
+    this.#unstored.delete(key);
   }
 
   /**
@@ -70,13 +78,19 @@ export class OwnNotes {
 
   /** Announces the changes that are due and need a note. @param mayBeLate whether some member may be slow to store any version */
   decide(nowMs: number, mayBeLate: boolean): void {
-    for (const [key, dueMs] of this.#undecided) {
-      if (dueMs > nowMs) return;
-      this.#undecided.delete(key);
-      const entry = this.#entries.get(key) as Entry;
+    for (const entry of this.#takeDue(nowMs, this.#unstored)) this.#announce(nowMs, entry);
+    for (const entry of this.#takeDue(nowMs, this.#undecided)) {
       // Members that have the former note would otherwise go on showing it.
       const wasAnnounced = nowMs < entry.untilMs;
-      if (entry.note.version === null || mayBeLate || wasAnnounced) this.#announce(nowMs, entry);
+      if (mayBeLate || wasAnnounced) this.#announce(nowMs, entry);
+    }
+  }
+
+  *#takeDue(nowMs: number, queue: Map<string, number>): Generator<Entry> {
+    for (const [key, dueMs] of queue) {
+      if (dueMs > nowMs) return;
+      queue.delete(key);
+      yield this.#entries.get(key) as Entry;
     }
   }
 

@@ -84,6 +84,34 @@ test("ST03: a change that is stored at once costs a healthy cluster no message",
   expect(fleet.messages).toBe(0);
 });
 
+test("ST03: quick writes of one row cost a healthy cluster no message, however they are spaced", () => {
+  for (let gapMs = 10; gapMs <= 600; gapMs += 10) {
+    const fleet = new StallingFleet(2);
+    for (let version = 1; version <= 30; version++) {
+      fleet.note(0, "check", `${version}`, null);
+      fleet.run(20);
+      fleet.note(0, "check", `${version}`, version);
+      fleet.run(gapMs);
+    }
+    expect(fleet.messages, `${gapMs} ms apart`).toBe(0);
+  }
+});
+
+test("ST03: a stored change replaces the former note of its row at once", () => {
+  const fleet = new StallingFleet(2);
+  fleet.note(0, "instance", "deleted", null);
+  fleet.run(1000);
+  fleet.note(0, "instance", "deleted", 7);
+  fleet.run(100);
+  expect(fleet.valuesOf(0, "instance")[0]).toBe("deleted");
+  for (const { store } of fleet.nodes) store.held = 8;
+  fleet.note(0, "instance", "registered again", 8);
+  fleet.run(60);
+  expect(fleet.valuesOf(0, "instance")[0]).toBeUndefined();
+  fleet.run(100);
+  expect(fleet.valuesOf(0, "instance")[1]).toBeUndefined();
+});
+
 test("ST04: the note of a slow write ends as soon as its row is stored", () => {
   const fleet = new StallingFleet(2);
   fleet.note(0, "check", "critical", null);
