@@ -5,7 +5,7 @@ import { schemaTable } from "../../../../core/schema/schema-rows.ts";
 import { takeApart } from "../../../../core/schema/schema-text.ts";
 import { idOf, type TableSchema } from "../../../../core/crdt/schema.ts";
 import { foldCase, parseTable } from "../../../../core/schema/parse-schema.ts";
-import { oneLine } from "../../../../core/sql/sql-tokens.ts";
+import { oneLine, tokenize } from "../../../../core/sql/sql-tokens.ts";
 import { closing } from "../../../base/closing.ts";
 import type { SchemaPlan } from "../../service/node-service.ts";
 import { storedSchema, storedStatements } from "../../store/file/stored-statements.ts";
@@ -203,14 +203,23 @@ export function uncountedEffects(
         : [];
     });
     const isIndexed =
-      indexed.includes(foldCase(table.name)) || uniqueCount(table) > uniqueCount(old);
+      indexed.includes(foldCase(table.name)) || !uniqueKeys(table).isSubsetOf(uniqueKeys(old));
     return isIndexed ? [`a new UNIQUE index may set aside ${rows}`, ...columns] : columns;
   });
 }
 
-/** Constraints are counted and not compared, since renaming a column changes their text. */
-function uniqueCount({ constraints }: TableSchema): number {
-  return constraints.filter(({ kind }) => kind === "unique").length;
+/** The columns of each UNIQUE constraint. They are given by id, since renaming a column changes the constraint's text. */
+function uniqueKeys({ columns, constraints }: TableSchema): Set<string> {
+  const ids = new Map(columns.map((column) => [foldCase(column.name), idOf(column)]));
+  const keyOf = (text: string): string[] => {
+    // The text of a column's constraint begins with the column's name.
+    const own = /^(.+) UNIQUE\b[^(]*$/is.exec(text)?.[1];
+    const names = own ? [own] : tokenize(text).flatMap((one) => ("name" in one ? one.name : []));
+    return names.slice(own ? 0 : 1).map((name) => ids.get(foldCase(name)) ?? foldCase(name));
+  };
+  return new Set(
+    constraints.flatMap(({ kind, text }) => (kind === "unique" ? JSON.stringify(keyOf(text)) : [])),
+  );
 }
 
 /** @throws SchemaRefusedError */

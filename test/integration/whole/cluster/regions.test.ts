@@ -160,4 +160,11 @@ test("TU16: a migration that cannot reach the rows of other regions is refused, 
       .commit(["INSERT INTO kv VALUES ('done', '')"], "?wait=all&wait_timeout=60");
     for (const node of cluster.nodes)
       expect(await node.rows("SELECT plan FROM near")).toEqual([["free"]]);
+
+    await session.query("ALTER TABLE near ADD CONSTRAINT first UNIQUE (v)");
+    await session.query("SET patina.ignore_other_regions = off");
+    await session.query("ALTER TABLE near RENAME v TO renamed");
+    await expect(
+      session.query("ALTER TABLE near DROP CONSTRAINT first, ADD UNIQUE (plan)"),
+    ).rejects.toThrow("may set aside");
   }));
