@@ -57,8 +57,6 @@ test("checks, spans, backups and commands reach a server whose authority the hos
   await atNode("backup", `s3://bucket/backups?endpoint=${company.url}`);
   await run("restore", `${company.url}/copy.db`, "--set", "db.path=restored.db");
   await atNode("exec", "INSERT INTO kv (k) VALUES ('a')");
-  // A node sends its last spans as it stops.
-  await cluster.stop(0);
 
   const reached = [
     "/health",
@@ -67,6 +65,6 @@ test("checks, spans, backups and commands reach a server whose authority the hos
     "/v1/traces",
     expect.stringMatching(/^\/bucket/),
   ];
-  expect(company.paths).toEqual(expect.arrayContaining(reached));
+  await expect.poll(() => company.paths).toEqual(expect.arrayContaining(reached));
   expect(stranger.paths).toEqual([]);
 });
