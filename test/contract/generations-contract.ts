@@ -100,6 +100,18 @@ export function generationsContract(tested: StoreUnderTest): void {
       expect(after.payload).toHaveLength(before.payload.length);
     });
 
+    test("CR19: a REPLACE in the common slot begins a new generation, which a concurrent update does not reach", () => {
+      const [a, b] = [open(alice), open(bob)];
+      withUnnamedInserts(() => {
+        receive(b, t0, ...commit(a, t0, insert({ v: "first", hi: 9 })));
+        commit(a, t0 + 1, remove, insert({ v: "replaced", hi: 1 }));
+        commit(b, t0 + 2, update({ v: "updated" }));
+      });
+      syncAll(a, b);
+      expect(rows(a)).toEqual([[k, "replaced", 0, 1]]);
+      expect(fullState(b)).toEqual(fullState(a));
+    });
+
     test("CR36: of two concurrent REPLACEs the later wins, however often the other side replaced the row", () => {
       const [a, b] = [open(alice), open(bob)];
       receive(b, t0, ...commit(a, t0, insert({ v: "first" })));
