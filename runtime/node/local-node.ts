@@ -176,7 +176,7 @@ export class LocalNode implements NodeService {
     }
     const result = await (request.replay?.onlyReads === true
       ? this.#parts.readers.rehearse(request, request.replay)
-      : this.migrationLock.fences.transact(request));
+      : this.migrationLock.fences.transact(request, this.schema()));
     if (result.type === "committed" && result.version !== null) {
       this.#parts.commits.add(result.author ?? this.actorId, result.version);
       // A lock's next holder must first receive what clients have written here, but not the node's own records.

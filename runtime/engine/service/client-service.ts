@@ -349,6 +349,7 @@ export class ClientService {
           token: name,
           schemaVersion,
           atFence: "fail",
+          tables: [...writes],
         };
         const fromMs = performance.now();
         let result = await this.node.transact(asked);

@@ -156,6 +156,8 @@ export interface TransactRequest {
    * blocked it. Given that number here, it first waits until that has changed.
    */
   readonly atFence?: "fail" | number;
+  /** The tables that a committing transaction may write, if they are known. */
+  readonly tables?: readonly string[] | undefined;
   readonly limit?: WriteLimit | undefined;
   /** The name of the client's token, for the history. */
   readonly token?: string | null | undefined;

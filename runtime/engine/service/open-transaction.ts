@@ -473,8 +473,9 @@ export class OpenTransaction {
     const request = { statements, timeoutMs, idempotencyKey: null, withdrawal, schemaVersion };
     const principal = commits ? permissions.principalOf(this.#caller) : undefined;
     const [limit, token] = [principal?.limit, principal?.name];
+    const tables = commits ? [...this.#written] : undefined;
     try {
-      const result = await node.transact({ ...request, replay, limit, token });
+      const result = await node.transact({ ...request, replay, limit, token, tables });
       if (result.type === "committed") {
         const committed = this.#written.size > 0 ? { ...result, tables: this.#written } : undefined;
         return { results: result.results, error: null, committed };

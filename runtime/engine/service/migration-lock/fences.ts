@@ -1,11 +1,16 @@
 /** Keeps the fence: the tables that a migration on any node is changing. This node's clients must wait for those tables. */
+import { memoizeWeakly } from "../../../../core/base/memoize.ts";
+import { idOf } from "../../../../core/crdt/schema.ts";
+import { foldCase } from "../../../../core/schema/parse-schema.ts";
+import { tablesOf } from "../../../../core/schema/schema-difference.ts";
 import {
+  type SchemaInfo,
   ServiceError,
   type TransactRequest,
   type TransactResult,
   type Withdrawal,
 } from "../node-service.ts";
-import { fencedCode } from "../../store/database/fence.ts";
+import { fencedCode, fencedMessage } from "../../store/database/fence.ts";
 import type { OwnHeads } from "../../../../core/migration-lock/port.ts";
 import { limitedWait } from "../locks/limited-wait.ts";
 import { lockTimeout } from "../transaction-error.ts";
@@ -27,6 +32,11 @@ function isFenced(result: TransactResult): boolean {
   return result.type === "failed" && result.error.sqlite === fencedCode;
 }
 
+const idsByName = memoizeWeakly(
+  ({ statements }: SchemaInfo) =>
+    new Map(tablesOf(statements).map((table) => [foldCase(table.name), idOf(table)])),
+);
+
 /** The migration lock, as a member that has granted it sees it. */
 export interface OpenMigrationLock {
   readonly node: string;
@@ -40,6 +50,8 @@ export interface OpenMigrationLock {
 }
 
 interface FencedWriter {
+  /** Whether a migration runs in the writer, or is kept open there for its next statement. */
+  readonly hasMigration: boolean;
   transact(request: TransactRequest): Promise<TransactResult>;
   readonly fence: {
     set(tables: readonly string[]): Promise<{
@@ -154,7 +166,7 @@ export class Fences {
   }
 
   /** Runs a one-request transaction, waiting while it is fenced. Longer transactions wait by themselves, since they hold locks. */
-  async transact(request: TransactRequest): Promise<TransactResult> {
+  async transact(request: TransactRequest, schema: SchemaInfo): Promise<TransactResult> {
     const { timeoutMs, atFence } = request;
     const untilMs = machineMs() + (timeoutMs ?? Infinity);
     let fence = typeof atFence === "number" ? atFence : null;
@@ -165,10 +177,24 @@ export class Fences {
         next = { ...request, timeoutMs: timeoutMs === null ? null : untilMs - machineMs() };
       }
       fence = this.generation;
-      const result = await this.#writer.transact(next);
+      const result = this.#failEarly(request, schema) ?? (await this.#writer.transact(next));
       if (result.type === "committed" || !isFenced(result)) return result;
       if (request.replay || atFence === "fail") return { ...result, fence };
     }
+  }
+
+  /**
+   * The writer would fail a write to a fenced table only once the migration lets it run. Until then the write would count as waiting
+   * for the writer, and many such writes would keep out those to other tables.
+   */
+  #failEarly({ tables }: TransactRequest, schema: SchemaInfo): TransactResult | null {
+    if (this.#names.size === 0 || this.holder !== null) return null;
+    const isFencedTable = (name: string): boolean =>
+      this.#names.has(tablePrefix + idsByName(schema).get(foldCase(name)));
+    const table = tables?.find(isFencedTable);
+    if (table === undefined || !this.#writer.hasMigration) return null;
+    const error = new ServiceError("sql", fencedMessage(table), { sqlite: fencedCode });
+    return { type: "failed", statement: 0, error, seconds: 0 };
   }
 
   /** @returns why the transaction must not run; null if it may */

@@ -7,6 +7,7 @@ import type { CapturedChanges } from "../capture/capture.ts";
 import { OpError } from "../../../../core/crdt/op-values.ts";
 
 export const fencedCode = "SQLITE_FENCED";
+export const fencedMessage = (table: string): string => `table ${table} is locked by a migration`;
 
 export class Fence {
   /** The ids of the fenced tables, which clients may not write. */
@@ -60,6 +61,6 @@ export class Fence {
     if (this.#tables.size === 0) return;
     const fenced = streams.find(({ plan }) => this.#tables.has(plan.id));
     if (fenced === undefined) return;
-    throw new OpError(fencedCode, `table ${fenced.plan.schema.name} is locked by a migration`);
+    throw new OpError(fencedCode, fencedMessage(fenced.plan.schema.name));
   }
 }

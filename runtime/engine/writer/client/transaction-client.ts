@@ -145,6 +145,11 @@ export class TransactionClient {
     return kept?.isMigration && machineMs() < yieldsAtMs(kept, Infinity) ? "kept migration" : null;
   }
 
+  get hasMigration(): boolean {
+    const { activity } = this;
+    return activity === "migration" || activity === "kept migration";
+  }
+
   /** Has the writer process killed and restarted. No transaction in flight is blamed. */
   replaceWriter(why: string): void {
     this.#killed = true;

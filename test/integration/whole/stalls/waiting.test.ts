@@ -44,3 +44,23 @@ test("each kind of wait has its own limit, and none keeps out reads, heartbeats 
     expect(await crowd((i) => write("other", 200 + i))).toMatch(/^503 .*write requests/);
     await isServed();
   }));
+
+test.each(["HTTP", "PostgreSQL"])(
+  "writes over %s that wait for a migration at their own node keep out neither it nor other writes",
+  (protocol) =>
+    onWholeNodes(options, async ([a]) => {
+      await a.session().query("ALTER TABLE items RENAME TO things");
+      const migration = a.session();
+      await migration.query("BEGIN; ALTER TABLE things ADD COLUMN note text");
+      const writes = Array.from({ length: limit }, async (_, i) => {
+        const sql = `INSERT INTO things (id) VALUES (${100 + i})`;
+        await sleep(20 * i);
+        await (protocol === "HTTP" ? commit(a, [sql]) : a.session().query(sql));
+      });
+      await sleep(20 * limit + 100);
+      await commit(a, ["INSERT INTO other VALUES (100)"]);
+      await migration.query("COMMIT");
+      await Promise.all(writes);
+      expect(await a.rows("SELECT count(*) FROM things WHERE id >= 100")).toEqual([[limit]]);
+    }),
+);
