@@ -17,6 +17,11 @@ export function hasVariable(pid: number, name: string): boolean {
   return `\0${read(pid, "environ")}`.includes(`\0${name}=`);
 }
 
+/** The soft limit. NaN if it is unlimited, and without /proc. */
+export function fileLockLimitOf(pid: number): number {
+  return Number(/^Max file locks +(\d+)/m.exec(read(pid, "limits"))?.[1]);
+}
+
 /** Null if the system cannot tell. macOS's ps shows no sessions, so without /proc each group counts as one. */
 export function livingProcesses(): ProcessIds[] | null {
   const rows = hasProc

@@ -9,6 +9,7 @@ import {
 } from "../../client/client.ts";
 import { spawnTied } from "../../base/process/spawn-tied.ts";
 import { type NodeAccess, withTokenReader } from "../common/token-file.ts";
+import { variableOf, withMarkedLimit } from "./mark.ts";
 import { passedSignals, stopProcesses, trackSessions, trySignal } from "./processes.ts";
 
 export interface Job {
@@ -19,8 +20,8 @@ export interface Job {
   readonly command: readonly string[];
   /** The time between SIGTERM and SIGKILL. */
   readonly graceMs: number;
-  /** The name of an environment variable that marks the command's processes. */
-  readonly mark: string;
+  /** Identifies the command's processes. */
+  readonly mark: number;
 }
 
 export interface Report {
@@ -53,9 +54,10 @@ async function run({ name, command, graceMs, mark }: Job, lock: Lock): Promise<n
   const { token } = lock;
   const signal = AbortSignal.any([lock.signal, cancelled.signal]);
   signal.throwIfAborted();
-  const own = { PATINA_LOCK_NAME: name, PATINA_LOCK_TOKEN: String(token), [mark]: "1" };
-  const env = { ...process.env, ...own };
-  const child = spawnTied(command, { env, stdio: "inherit", detached: true });
+  const own = { PATINA_LOCK_NAME: name, PATINA_LOCK_TOKEN: String(token) };
+  const env = { ...process.env, ...own, [variableOf(mark)]: "1" };
+  const marked = withMarkedLimit(command, mark);
+  const child = spawnTied(marked, { env, stdio: "inherit", detached: true });
   pid = child.pid;
   void report({ token, pid });
   if (pid !== undefined) sessions.add(pid);

@@ -3,7 +3,6 @@
  * suspended. Whichever of the two outlives the other stops the command.
  */
 import { fork } from "node:child_process";
-import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { hostname } from "node:os";
 import { PatinaError } from "../../client/patina-error.ts";
@@ -12,6 +11,7 @@ import { CliError, type ExitCode, exitCodes, usageError } from "../common/exit-c
 import { cliErrorOf, nodeAccessOf, type NodeFlags } from "../common/find-node.ts";
 import type { Terminal } from "../common/terminal.ts";
 import type { Job, Report } from "./holder.ts";
+import { newMark } from "./mark.ts";
 import { passedSignals, stopProcesses, whyNotRunnable } from "./processes.ts";
 
 export async function lockCommand(
@@ -27,8 +27,7 @@ export async function lockCommand(
   const options = { ttl, wait, value: `${hostname()}:${process.pid}` };
   // A lost lock is not granted again for a whole TTL, so the command can be given a third of that to stop.
   const graceMs = ttl * 333;
-  // Each run has a variable of its own, so that a nested `patina lock` does not replace it.
-  const mark = `_PATINA_LOCK_${randomBytes(8).toString("hex")}`;
+  const mark = newMark();
   const job: Job = { ...connectionOf(flags), name, options, command, graceMs, mark };
   const holder = fork(new URL("./holder.ts", import.meta.url), {
     detached: true,

@@ -2,7 +2,8 @@
 import { accessSync, constants, statSync } from "node:fs";
 import { resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { hasVariable, livingProcesses } from "../../base/process/process-table.ts";
+import { livingProcesses } from "../../base/process/process-table.ts";
+import { hasMark } from "./mark.ts";
 
 export const passedSignals = [
   "SIGINT",
@@ -47,7 +48,7 @@ export function whyNotRunnable(program: string): [code: number, why: string] | n
 export async function stopProcesses(
   sessions: Set<number>,
   graceMs: number,
-  mark?: string,
+  mark?: number,
 ): Promise<void> {
   const killAtMs = performance.now() + graceMs;
   let groups = trackSessions(sessions, mark);
@@ -60,15 +61,15 @@ export async function stopProcesses(
 
 /**
  * Adds the sessions that children have started, and removes those that have ended, since their ids may be used again.
- * @param mark an environment variable that only the command and its descendants have. It reveals a daemon whose parent has ended.
+ * @param mark if given, also adds the sessions of the processes that have it
  * @returns their process groups. timeout(1), for one, starts a group.
  */
-export function trackSessions(sessions: Set<number>, mark?: string): number[] {
+export function trackSessions(sessions: Set<number>, mark?: number): number[] {
   const all = livingProcesses();
   if (all === null) return [...sessions].filter((id) => trySignal(-id, 0));
   const sessionOf = new Map(all.map(({ pid, session }) => [pid, session]));
   if (mark !== undefined)
-    for (const { pid, session } of all) if (hasVariable(pid, mark)) sessions.add(session);
+    for (const { pid, session } of all) if (hasMark(pid, mark)) sessions.add(session);
   for (const known of sessions)
     for (const { parent, session } of all)
       if (sessionOf.get(parent) === known) sessions.add(session);

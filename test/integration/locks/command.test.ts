@@ -107,12 +107,14 @@ test(
     expect([await runner.run.exited, runner.living()]).toEqual([[143, null], []]);
 
     // The daemon's parent ends at once, so no look at the parents can find it.
-    const daemon = await start(
-      "a",
-      'setsid -f sh -c "sleep 0.2; echo pids $PPID \\$\\$.; exec sleep 300"; sleep 300',
-    );
-    await daemon.run.end("SIGTERM");
-    expect([await daemon.run.exited, daemon.living()]).toEqual([[143, null], []]);
+    for (const disguise of ["env -i", "prlimit --locks=unlimited:"]) {
+      const daemon = await start(
+        "a",
+        `${disguise} setsid -f sh -c "sleep 0.2; echo pids $PPID \\$\\$.; exec sleep 300"; sleep 300`,
+      );
+      await daemon.run.end("SIGTERM");
+      expect([await daemon.run.exited, daemon.living()]).toEqual([[143, null], []]);
+    }
   },
 );
 
