@@ -50,6 +50,13 @@ describe("the same answer as PostgreSQL", () => {
     SELECT x, x::timetz(0), x::time, x = '07:30+00', max(x) OVER () FROM unnest('{09:30+02,07:30Z,08:00:00.5,00:00+15,23:00-03:30}'::timetz[]) x ORDER BY 1
     SELECT timestamptz '2024-01-01 10:00+02'::timetz, time '10:00'::timetz
     SELECT extract(epoch FROM x), code FROM (SELECT DISTINCT x, code, tags FROM c, unnest('{1 day,24:00:00,-2 days,-1 hour,9:00,100:00,1 mon,NULL}'::interval[]) x) d
+    SELECT (x ->> 0)::float8 FROM (SELECT DISTINCT x FROM unnest('{[1],[1.0],[1.50],[1.5],[10],NULL,NULL}'::jsonb[]) x) d
+    SELECT count(DISTINCT x), cardinality(array_agg(DISTINCT x)), array_agg(DISTINCT x) FILTER (WHERE x > '[2]'), array_agg(DISTINCT x) FILTER (WHERE false) FROM unnest('{[1],[1.0],[1.50],[1.5],[10],NULL,NULL}'::jsonb[]) x
+    SELECT count(*) FROM (SELECT x FROM unnest('{[1],[1.0],[1.50],[1.5],[10],NULL,NULL}'::jsonb[]) x UNION SELECT '[10.00]') d
+    SELECT x FROM unnest('{[1],[1.0],[1.50],[1.5],[10],NULL,NULL}'::jsonb[]) x EXCEPT SELECT '[1.00]' EXCEPT VALUES ('[1.500]'::jsonb), (NULL), ('[2]')
+    SELECT (x ->> 0)::float8 FROM (SELECT x, 1 FROM unnest('{[1],[1.0],[1.50],[1.5],[10],NULL,NULL}'::jsonb[]) x INTERSECT VALUES ('[10.0]'::jsonb, 1), (NULL, 1), ('[1]', 2)) d
+    SELECT interval '1 day' EXCEPT SELECT '24:00' UNION ALL (SELECT interval '2 days' INTERSECT SELECT '48:00')
+    SELECT count(DISTINCT x) FROM unnest('{1 day,24:00,1:00}'::interval[]) x
     SELECT count(*), min(x), max(x), max(x) FILTER (WHERE x < '0:00') FROM (SELECT x FROM unnest('{1 day,24:00:00,-2 days,-1 hour,9:00,100:00,1 mon,NULL}'::interval[]) x UNION SELECT '48:00' UNION SELECT '2 days' UNION ALL SELECT '1 day') d
     SELECT clock - time '12:00', clock + interval '1 mon 15:00', interval '1:00' + clock, clock - interval '35:00', date '2024-02-28' + clock FROM c
     SELECT small # 5, ~small, ~id # 9007199254740993 FROM c
@@ -261,7 +268,7 @@ test.each([
     "0A000",
   ],
   ["SELECT JSON_ARRAY(1, NULL)", "0A000"],
-  ["SELECT interval '1 day' EXCEPT SELECT '24:00'", "0A000"],
+  ["SELECT array_agg(DISTINCT x) FROM unnest('{1 day,24:00}'::interval[]) x", "0A000"],
   ["SELECT 2.0 ^ 64", "0A000"],
   ["SELECT 'a' = ANY(ARRAY[['a', 'b'], ['c', 'd']]::text[])", "0A000"],
 ])("%s is refused, since its answer would differ", async (sql, code) => {

@@ -21,6 +21,7 @@ import {
   without,
   withValue,
 } from "./jsonb-operators.ts";
+import { distinctDocuments, longerPrefixes } from "./jsonb-spellings.ts";
 import { fit, withZeros } from "./modifiers.ts";
 import { checkedInteger, parseNumeric, roundEven } from "./numbers.ts";
 import { PgError } from "./pg-error.ts";
@@ -244,6 +245,9 @@ const strict = {
     return BigInt(strings(keys)[quantifier === "all" ? "every" : "some"]((key) => found.has(key)));
   },
   pg_jsonb_key: (document) => jsonbKey(json(document)),
+  pg_jsonb_distinct: (array) => distinctDocuments(text(array)),
+  pg_jsonb_prefixes: (document, prefix) =>
+    JSON.stringify(longerPrefixes(text(document), text(prefix))),
   pg_jsonb_path: (document, path) => atPath(json(document), text(path))[0]?.text ?? null,
   pg_jsonb_concat: (a, b) => jsonbText(concatenated(json(a), json(b))),
   pg_jsonb_delete: (document, what) =>

@@ -7,7 +7,8 @@ import { argumentOf, convert, isImplicit, settled, unified } from "./casts.ts";
 import type { Context } from "./context.ts";
 import { noFunction } from "./functions.ts";
 import { jsonResult, member, objectKey } from "./json.ts";
-import { distinctKey, keyOf } from "./operators.ts";
+import { distinctKey, hasSpellings } from "./duplicates.ts";
+import { keyOf } from "./operators.ts";
 import type { Scope } from "./scope.ts";
 import { builtInName, constantText, only, open, unsupported } from "./tree.ts";
 import {
@@ -172,7 +173,9 @@ const arrayAggregate: Aggregate = (context, apply, _name, value) => {
   const array = (element: string): string => `nullif(${apply("json_group_array", element)}, '[]')`;
   if (type === "numeric" && value.scale && !value.exact)
     return storedColumn(array(context.exact(value).sql), "numeric[]", false, false);
-  return { sql: array(sql), type: `${type}[]` };
+  const all = array(sql);
+  const isRough = type === "jsonb" && all.startsWith("nullif(json_group_array(DISTINCT ");
+  return { sql: isRough ? `pg_jsonb_distinct(${all})` : all, type: `${type}[]` };
 };
 
 const stringAggregate: Aggregate = (context, apply, _name, ...given) => {
@@ -271,7 +274,7 @@ function applier(scope: Scope, name: string, call: FuncCall, args: Expr[], over:
     throw unsupported("string_agg() over a ROWS frame");
   if (call.agg_distinct) {
     const first = args[0] as Expr;
-    const isCounted = name === "count" && first.ignoresCase;
+    const isCounted = name === "count" && hasSpellings(first);
     args[0] = {
       ...first,
       sql: isCounted ? keyOf(first, "equality") : distinctKey(first),

@@ -69,13 +69,6 @@ export function keyOf(value: Expr, use: "equality" | "order"): string {
   return sql;
 }
 
-/** For DISTINCT and UNION, which compare the values themselves. */
-export function distinctKey(value: Expr): string {
-  if (value.type === "bpchar") return `(${value.sql} COLLATE RTRIM)`;
-  if (value.type === "jsonb" || keyOf(value, "equality") === value.sql) return value.sql;
-  throw unsupported(`DISTINCT on type ${value.ignoresCase ? "citext" : shown(value.type)}`);
-}
-
 const isConstant = ({ known, parameter, literal }: Expr): boolean =>
   (known ?? parameter ?? literal) !== undefined;
 

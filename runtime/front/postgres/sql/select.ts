@@ -7,7 +7,8 @@ import type { Context } from "./context.ts";
 import { condition } from "./expressions.ts";
 import { derived, fromClause, renamed } from "./from.ts";
 import { LockingClauses } from "./locking.ts";
-import { distinctKey, keyOf } from "./operators.ts";
+import { combined, distinctKey, regrouped, roughKey } from "./duplicates.ts";
+import { keyOf } from "./operators.ts";
 import { pick, type Rows, type Scope } from "./scope.ts";
 import { withSetsInFrom } from "./select-list/set-functions.ts";
 import { bareName, refuseMany, targetNamed, targetsOf } from "./targets.ts";
@@ -142,21 +143,6 @@ function wrapped(
   return { columns: outputs(alias, names, types), print, simple: true };
 }
 
-/** Equal values of these types can differ as text, as do `1 day` and `24:00:00`, or `É` and `é` in `citext`. */
-const hasSpellings = ({ type, ignoresCase }: Expr): boolean =>
-  type === "interval" || ignoresCase === true;
-
-/** The key for DISTINCT or UNION. Equal values with different spellings survive it, and `regrouped` then merges them. */
-const roughKey = (value: Expr): string => (hasSpellings(value) ? value.sql : distinctKey(value));
-
-function regrouped(sql: string, values: readonly Expr[]): string {
-  if (!values.some(hasSpellings)) return sql;
-  const keys = values.map(({ type, ignoresCase }, i) =>
-    keyOf({ sql: `c${i}`, type, ignoresCase }, "equality"),
-  );
-  return `SELECT * FROM (${sql}) GROUP BY ${keys.join(", ")}`;
-}
-
 function operand(rows: Rows, values: readonly Expr[]): string {
   const sql = rows.print(values.map((value) => value.sql));
   return rows.simple ? sql : `SELECT * FROM (${sql})`;
@@ -190,13 +176,12 @@ function setOperation(
     left.columns.map(({ value }) => value),
     right,
   );
-  const key = name === "UNION" ? roughKey : distinctKey;
-  const keyed = (value: Expr): Expr => (all ? value : { ...value, sql: key(value) });
+  const keyed = (value: Expr): Expr => (all ? value : { ...value, sql: roughKey(value) });
   const [a, b] = [pairs.map(([value]) => keyed(value)), pairs.map(([, value]) => keyed(value))];
   const isUnchanged = a.every(({ sql }, i) => sql === left.columns[i]?.value.sql);
   const head = (isUnchanged ? left.compound : undefined) ?? operand(left, a);
-  const both = `${head} ${name} ${all ? "ALL " : ""}${operand(right, b)}`;
-  const compound = all ? both : regrouped(both, a);
+  const tail = operand(right, b);
+  const compound = all ? `${head} UNION ALL ${tail}` : combined(head, name, tail, a);
   const types = pairs.map(([x, y]) => ({
     ...x,
     scale: x.scale === y.scale ? x.scale : undefined,

@@ -16,7 +16,7 @@ type Key = readonly RelationColumn[];
 type Written = (column: RelationColumn) => string | undefined;
 
 const hasSpellings = ({ type }: RelationColumn): boolean =>
-  /^(date|time(stamp)?(tz)?|uuid|interval|bpchar|inet)$|\]$/.test(type);
+  /^(date|time(stamp)?(tz)?|uuid|interval|bpchar|inet|jsonb)$|\]$/.test(type);
 const of = (table: string, { name }: RelationColumn): string => `${table}.${quoteName(name)}`;
 const [found, newRows, newRow] = ['"#found"', '"#rows"', '"#row"'];
 
@@ -34,6 +34,29 @@ function keysWith(
   );
 }
 
+/**
+ * SQL for a JSON array with the spellings of a document that an index may have. It extends a prefix by one number or zero at a
+ * time, and goes on only with the prefixes that some entry begins with.
+ * @param earlier the conditions on the index's earlier columns
+ */
+function equalDocuments(
+  source: string,
+  earlier: readonly string[],
+  stored: string,
+  value: string | undefined,
+): string {
+  // Only the first entry is tested. A range would hold too much where the column's affinity turns the prefix into a number.
+  const tests = [...earlier, `${stored} >= "#next".value`].join(" AND ");
+  const first = `(SELECT ${stored} FROM ${source} WHERE ${tests} ORDER BY ${stored} LIMIT 1)`;
+  return `(WITH RECURSIVE "#prefixes" ("#wanted", "#prefix") AS (
+    SELECT ${value}, ''
+    UNION ALL
+    SELECT "#wanted", "#next".value
+    FROM "#prefixes", json_each(pg_jsonb_prefixes("#wanted", "#prefix")) AS "#next"
+    WHERE instr(${first}, "#next".value) = 1
+  ) SELECT json_group_array("#prefix") FROM "#prefixes" WHERE json_valid("#prefix"))`;
+}
+
 /** FROM and WHERE for the rows with this key. Intervals have too many spellings to look each up. */
 function rowsWith(table: string, key: Key, written: Written): string {
   const source = `${table} AS ${found}`;
@@ -47,9 +70,11 @@ function rowsWith(table: string, key: Key, written: Written): string {
       // Tests the earlier columns first. Otherwise every combination of the columns' spellings would be tried.
       if (lists.length > 0)
         shortcuts.push(`(SELECT 1 FROM ${source} WHERE ${tests.join(" AND ")})`);
-      lists.push(
-        `json_each(pg_spellings(${meaning(column, value)}, '${column.type}', ${column.modifier?.size ?? 0})) AS "#s${i}"`,
-      );
+      const spellings =
+        column.type === "jsonb"
+          ? equalDocuments(source, tests, stored, value)
+          : `pg_spellings(${meaning(column, value)}, '${column.type}', ${column.modifier?.size ?? 0})`;
+      lists.push(`json_each(${spellings}) AS "#s${i}"`);
       tests.push(`${stored} = "#s${i}".value`);
     }
   }
@@ -78,8 +103,11 @@ function inParents(
 }
 
 /** SQL whose values are equal if the column's are. */
-const meaning = ({ type }: RelationColumn, sql: string | undefined): string | undefined =>
-  type === "interval" ? `pg_interval_us(${sql})` : type === "bpchar" ? `rtrim(${sql})` : sql;
+function meaning({ type }: RelationColumn, sql: string | undefined): string | undefined {
+  if (type === "interval") return `pg_interval_us(${sql})`;
+  if (type === "jsonb") return `pg_jsonb_key(${sql})`;
+  return type === "bpchar" ? `rtrim(${sql})` : sql;
+}
 
 const valueIn = (column: RelationColumn, rows: string): string =>
   `(SELECT ${of(found, column)} ${rows})`;
@@ -94,7 +122,7 @@ function inKey(
 ): string[] {
   const stored = valueIn(column, rowsWith(table, key, written));
   // Only these can be spelled in two ways within the statement.
-  if (column.type !== "interval" && !column.modifier?.keepsPadding) return [stored];
+  if (!/^(interval|jsonb)$/.test(column.type) && !column.modifier?.keepsPadding) return [stored];
   const given = key.filter((one) => columns.includes(one));
   const meanings = (row: string, some: Key = given): string =>
     some.map((one) => meaning(one, of(row, one))).join(", ");

@@ -1,5 +1,6 @@
 /** Indexes and unique keys over values that other front ends stored in their own spellings. */
 import Database from "better-sqlite3";
+import fc from "fast-check";
 import { beforeEach, describe, expect, test } from "vitest";
 import { addPgFunctions } from "../../../../../../runtime/base/sqlite/pg-values/functions.ts";
 import { lengthOf } from "../../../../../../runtime/base/sqlite/analysis/bounded-query.ts";
@@ -18,10 +19,11 @@ const statements = [
   "CREATE INDEX by_d ON events (d)",
   "CREATE INDEX by_owner ON events (owner, seen)",
   `CREATE TABLE keyed (id INTEGER PRIMARY KEY, at TIMESTAMPTZ UNIQUE, d DATE UNIQUE, t TIME UNIQUE, u UUID UNIQUE,
-    i INTERVAL UNIQUE, code CHAR(4) UNIQUE, ip INET UNIQUE, tags TEXT[] UNIQUE, z TIMETZ UNIQUE)`,
+    i INTERVAL UNIQUE, code CHAR(4) UNIQUE, ip INET UNIQUE, tags TEXT[] UNIQUE, z TIMETZ UNIQUE, j JSONB TEXT UNIQUE)`,
   "CREATE TABLE uses (id INTEGER PRIMARY KEY, u UUID REFERENCES keyed (u), code CHAR(4) REFERENCES keyed (code), b BOOLEAN, kind CHAR(1), loose CHAR(4))",
   "CREATE INDEX by_b ON uses (b)",
   "CREATE UNIQUE INDEX one_admin ON uses (u) WHERE kind = 'A'",
+  "CREATE TABLE documents (id INTEGER PRIMARY KEY, u UUID, j JSONB, n INTEGER, UNIQUE (u, j, n))",
   "CREATE TABLE readings (u UUID, at TIMESTAMP, kind TEXT DEFAULT 'a', PRIMARY KEY (u, at, kind))",
 ];
 const translator = await Translator.load(() => ({ statements, version: 1 }));
@@ -151,6 +153,8 @@ describe("a unique key", () => {
     ["ip", "10.0.0.1/32", "10.0.0.1/32"],
     ["tags", "{a,b}", "{a,b}"],
     ["tags", '{"a","b"}', "{a,b}"],
+    ["j", "1.0", "1"],
+    ["j", '{"a": [10, "1.0", -0.50], "b": 2.0}', '{"b": 2, "a": [1e1, "1.0", -0.5000]}'],
   ])("%s that is stored as %s conflicts with %s", (column, stored, written) => {
     db.exec("DELETE FROM keyed");
     db.prepare(`INSERT INTO keyed (id, ${column}) VALUES (1, ?), (2, NULL)`).run(stored);
@@ -192,6 +196,43 @@ describe("a unique key", () => {
     expect(rows("UPDATE keyed SET i = '30 days' WHERE i = '1 mon' RETURNING i")).toEqual([
       ["30 days"],
     ]);
+  });
+
+  test("of documents admits one of each value, whatever the zeros of its numbers", () => {
+    const number = fc.constantFrom("0", "0.0", "1", "1.0", "1.00", "10", "10.0", "1.01", "1.010");
+    const scalar = fc.oneof(number, fc.constantFrom('"1"', '"1.0"', String.raw`"\"1"`, "null"));
+    const document = fc.oneof(
+      scalar,
+      fc.array(scalar, { maxLength: 2 }).map((items) => `[${items.join()}]`),
+      number.map((value) => `{"1.0": ${value}}`),
+    );
+    const statement = fc.array(fc.tuple(document, fc.nat(1)), { minLength: 1, maxLength: 12 });
+    fc.assert(
+      fc.property(fc.array(statement, { maxLength: 4 }), (inserts) => {
+        db.exec("DELETE FROM documents");
+        const added = inserts.flatMap((insert) => {
+          const values = insert.map(([j, n]) => `('${uuid}', '${j}', ${n})`);
+          return rows(
+            `INSERT INTO documents (u, j, n) VALUES ${values.join()} ON CONFLICT DO NOTHING RETURNING j, n`,
+          );
+        });
+        const meaning = ([j, n]: unknown[]) => JSON.stringify([JSON.parse(String(j)), n]);
+        expect(added.map(meaning)).toEqual([...new Set(inserts.flat().map(meaning))]);
+      }),
+      { seed: 1, numRuns: 100 },
+    );
+  });
+
+  test("of documents is searched by its index", () => {
+    db.exec("DELETE FROM keyed");
+    const insert = (last: number, zero: string) =>
+      rows(
+        `INSERT INTO keyed (j) SELECT ('[1, ' || g || '${zero}]')::jsonb FROM generate_series(1, ${last}) g ON CONFLICT DO NOTHING RETURNING id`,
+      );
+    insert(500, "");
+    calls = 0;
+    expect(insert(1000, ".0")).toHaveLength(500);
+    expect(calls).toBeLessThan(30_000);
   });
 });
 
