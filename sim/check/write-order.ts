@@ -250,11 +250,11 @@ function noteCell(
     if (bests.every((best) => hides(write, best))) noteLacking(all, row, write);
 }
 
-/** For each slot, the source that is hardest to overwrite from within the slot, and the hardest to overwrite from another slot. */
+/** The latest source of each generation. A census may end one generation of a slot and leave an earlier one. */
 function hardestToHide(sources: readonly Write[], column: string): Write[] {
-  const bySlot = Map.groupBy(sources, (source) => source.row.inserter);
-  return [...bySlot.values()].flatMap((ofSlot) =>
-    [overrides, winsCell].map((beats) => ofSlot.reduce((a, b) => (beats(b, a, column) ? b : a))),
+  const byGeneration = Map.groupBy(sources, ({ row }) => `${row.inserter} ${row.causalLength}`);
+  return Array.from(byGeneration.values(), (writes) =>
+    writes.reduce((a, b) => (winsCell(b, a, column) ? b : a)),
   );
 }
 

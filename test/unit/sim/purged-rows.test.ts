@@ -13,7 +13,7 @@ import { verdictOf } from "../../search/old-rows/old-rows.ts";
 const write = (atMs: number, node: number, ...ops: unknown[]) => ({ kind: "ops", atMs, node, ops });
 
 /** Runs a scenario, which must pass with every row judged. @returns each node's rows of the first table */
-function judged(scenario: Scenario, seed: number, use?: SimModule): unknown[][] {
+function judged(scenario: Scenario, seed: number | string, use?: SimModule): unknown[][] {
   const run = createRun(scenario, { seed: String(seed), ...(use && { use }) });
   run.step(Infinity);
   expect(run.result().violations, `seed ${seed}`).toEqual([]);
@@ -137,6 +137,10 @@ test("CR37: of two concurrent REPLACEs the later wins, however often the other s
 test("SI39, CT22: three parts reuse keys and purge apart, and end with the rows that the clients' writes mean", () => {
   for (let seed = 1; seed <= deep(2); seed++)
     judged(buildScenario(findBuiltIn("reused-keys") as BuiltIn, 3 + (seed % 4)), seed);
+});
+
+test("OR01, CT25: a NULL in a generation that a census leaves is not taken for one that it ends", () => {
+  judged(buildScenario(findBuiltIn("reused-keys") as BuiltIn, 3), "sweep/5492");
 });
 
 test.each(["all", "first"] as const)(
