@@ -17,9 +17,10 @@ export function hasVariable(pid: number, name: string): boolean {
   return `\0${read(pid, "environ")}`.includes(`\0${name}=`);
 }
 
-/** The soft limit. NaN if it is unlimited, and without /proc. */
-export function fileLockLimitOf(pid: number): number {
-  return Number(/^Max file locks +(\d+)/m.exec(read(pid, "limits"))?.[1]);
+/** By name, such as `open files`. Empty without /proc. */
+export function softLimitsOf(pid: number): Map<string, string> {
+  const lines = read(pid, "limits").matchAll(/^Max (.+?) +(\d+|unlimited) /gm);
+  return new Map(Array.from(lines, ([, name = "", soft = ""]) => [name, soft]));
 }
 
 /** Null if the system cannot tell. macOS's ps shows no sessions, so without /proc each group counts as one. */

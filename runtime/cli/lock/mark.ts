@@ -1,25 +1,35 @@
 /**
  * Marks the command of `patina lock` with a random number that its descendants inherit. That reveals a daemon whose parent has
- * ended. The number is passed in two ways, since a daemon may clear its environment, and a nested `patina lock` replaces the limit.
+ * ended. The number is passed in a variable and as a resource limit, since a daemon may clear its environment or reset its limits.
  */
 import { spawnSync } from "node:child_process";
 import { randomInt } from "node:crypto";
-import { fileLockLimitOf, hasVariable } from "../../base/process/process-table.ts";
+import { hasVariable, softLimitsOf } from "../../base/process/process-table.ts";
 
-export const newMark = (): number => randomInt(2 ** 32, 2 ** 48);
+/** Limits that have no effect when they are this large (getrlimit(2)), with their names in prlimit and in /proc. */
+const spareLimits = [
+  ["locks", "file locks"],
+  ["rttime", "realtime timeout"],
+  ["rss", "resident set"],
+] as const;
+
+export const newMark = (): number => randomInt(2 ** 47, 2 ** 48);
 
 export const variableOf = (mark: number): string => `_PATINA_LOCK_${mark}`;
 
-/** Linux passes the limit on file locks (RLIMIT_LOCKS) to children, but has not enforced it since 2.4.25. */
 export function withMarkedLimit(command: readonly string[], mark: number): readonly string[] {
-  const options = [`--locks=${mark}:`, "--"];
-  // prlimit may be missing, or the hard limit too low.
+  // A limit that is set already may be the mark of an outer `patina lock`.
+  const own = softLimitsOf(process.pid);
+  const [free] = spareLimits.find(([, name]) => own.get(name) === "unlimited") ?? [];
+  if (free === undefined) return command;
+  const options = [`--${free}=${mark}:`, "--"];
   const { status } = spawnSync("prlimit", [...options, "prlimit", "--help"], { stdio: "ignore" });
   return status === 0 ? ["prlimit", ...options, ...command] : command;
 }
 
 export function hasMark(pid: number, mark: number): boolean {
-  return hasVariable(pid, variableOf(mark)) || (fileLockLimitOf(pid) === mark && maySignal(pid));
+  if (hasVariable(pid, variableOf(mark))) return true;
+  return [...softLimitsOf(pid).values()].includes(String(mark)) && maySignal(pid);
 }
 
 /** Waiting for a daemon of another user, which cannot be stopped, would never end. */

@@ -115,6 +115,15 @@ test(
       await daemon.run.end("SIGTERM");
       expect([await daemon.run.exited, daemon.living()]).toEqual([[143, null], []]);
     }
+
+    // The inner lock's command succeeds, so its daemon is left to the outer lock.
+    const startsDaemon = String.raw`env -i setsid -f sh -c "echo \$\$ >pid; exec sleep 300"; until [ -s pid ]; do sleep 0.1; done`;
+    const inner = [process.execPath, main, ...words, "b", "--", "sh", "-c", startsDaemon];
+    const quoted = inner.map((word) => `'${word}'`).join(" ");
+    const outer = await start("a", `${quoted}; echo pids $PPID $(cat pid).; sleep 300`);
+    expect(outer.living()).toHaveLength(1);
+    await outer.run.end("SIGTERM");
+    expect([await outer.run.exited, outer.living()]).toEqual([[143, null], []]);
   },
 );
 
