@@ -32,7 +32,10 @@ export async function registerCommand(
   if (files.length === 0)
     return await changeCommand("register", { service: serviceOf(flags) }, flags, terminal);
   const option = [...textOptions, "port", "tag", "meta"].find((name) => name in flags);
-  if (option !== undefined) throw usageError(`--${option} cannot be used with definition files`);
+  if (option !== undefined)
+    throw usageError(
+      `--${option} cannot be used with definition files; to name a service, use --name`,
+    );
   const read = (name: string): object =>
     orUsageError(`cannot read ${name}`, () => ({ name, text: readText(name) }));
   return await changeCommand("register", { files: files.map(read) }, flags, terminal);

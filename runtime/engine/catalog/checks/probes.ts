@@ -70,8 +70,7 @@ export async function runProbe(probe: RepeatedProbe, stopped: AbortSignal): Prom
       once(signal, "abort").then(() => Promise.reject(signal.reason)),
     ]);
   } catch (error) {
-    const { message, code } = error as NodeJS.ErrnoException;
-    const why = signal.aborted ? `timed out after ${probe.timeoutMs} ms` : message || code;
+    const why = signal.aborted ? `timed out after ${probe.timeoutMs} ms` : reasonOf(error as Error);
     const output = `${labelOf(probe)}: ${why}${progress.bytes.length > 0 ? "\n" : ""}`;
     return progress.after(progress.verdict ?? { status: "critical", output });
   } finally {
@@ -80,6 +79,14 @@ export async function runProbe(probe: RepeatedProbe, stopped: AbortSignal): Prom
     // Closes whatever the probe has opened.
     end();
   }
+}
+
+/** Node.js's own advice on TLS does not apply to a check. */
+function reasonOf({ message, code = "" }: NodeJS.ErrnoException): string {
+  if (/SELF_SIGNED|^UNABLE_TO_/.test(code))
+    return `${message.split(";")[0]}; install its authority on this host and restart the node, or set tls_skip_verify`;
+  if (message.includes("wrong version number")) return "the server does not use TLS on this port";
+  return message || code;
 }
 
 /** The output is replicated, so a URL is shown without its password and query. */

@@ -44,7 +44,7 @@ export function viewText(
   const clauses =
     "targetList fromClause whereClause groupClause havingClause sortClause limitCount";
   if (as(view.query, "SelectStmt")?.op !== "SETOP_NONE")
-    throw unsupported("UNION, INTERSECT or EXCEPT");
+    throw unsupported("UNION, INTERSECT or EXCEPT in a view");
   const select = open(view.query, "SelectStmt", `${clauses} limitOption op`);
   if (select.limitOption === "LIMIT_OPTION_WITH_TIES") throw unsupported("WITH TIES");
   const from = select.fromClause?.map(source);

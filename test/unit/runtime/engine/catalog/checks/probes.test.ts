@@ -154,6 +154,9 @@ test("HTTPS and TCP checks verify the certificate unless they are told not to", 
     "passing",
     "critical",
   ]);
+  expect((await probe({ http })).output).toContain("install its authority on this host");
+  const plain = await listening(createServer(answer));
+  expect((await probe({ http: `https://${plain}/200` })).output).toContain("does not use TLS");
   await once(server.close(), "close");
   expect((await probe({ tcp: target })).output).toContain("ECONNREFUSED");
 });
