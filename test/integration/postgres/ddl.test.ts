@@ -193,6 +193,53 @@ test("a column ignores case for as long as its type is citext", async () => {
   await expectEverywhere(tests, ["true,true,true,false"]);
 });
 
+test.each([
+  ["jsonb", "[1]", "[1.0]"],
+  ["interval", "1 day", "24:00:00"],
+])("a unique index on %s refuses %s beside %s, however they meet", async (type, one, other) => {
+  const start = `BEGIN; CREATE TABLE pairs (id int PRIMARY KEY, owner int, v ${type}, w ${type}, t text);
+    INSERT INTO pairs VALUES (1, 1, '${one}', NULL, '${one}'), (2, 2, '${other}', NULL, '${other}')`;
+  const byOwner = "ALTER TABLE pairs ADD UNIQUE (owner, v)";
+  const upsert = `INSERT INTO pairs (id, owner, v) VALUES (1, 1, '${other}') ON CONFLICT (id) DO UPDATE`;
+  for (const [statements, code] of [
+    ["CREATE UNIQUE INDEX ON pairs (v)", "23505"],
+    ["ALTER TABLE pairs ADD UNIQUE (v)", "23505"],
+    [
+      `ALTER TABLE pairs ADD UNIQUE (t); ALTER TABLE pairs ALTER t TYPE ${type} USING t::${type}`,
+      "23505",
+    ],
+    ["ALTER TABLE pairs ADD UNIQUE (w); UPDATE pairs SET w = v", "23505"],
+    [`${byOwner}; UPDATE pairs SET owner = 1`, "23505"],
+    [`${byOwner}; UPDATE pairs SET owner = owner + 2`, "ok"],
+    [`${byOwner}; ${upsert} SET owner = 2`, "23505"],
+    [
+      `CREATE UNIQUE INDEX ON pairs (v) WHERE owner > 1; INSERT INTO pairs VALUES (3, 3, '${one}')`,
+      "23505",
+    ],
+    [
+      `CREATE UNIQUE INDEX ON pairs (v) WHERE owner > 1; INSERT INTO pairs VALUES (3, 1, '${one}')`,
+      "ok",
+    ],
+  ]) {
+    await db.query(start);
+    expect(await codeOf(String(statements)), statements).toBe(code);
+    await db.query("ROLLBACK");
+  }
+  await db.query(`${start}; ${byOwner}`);
+  const updated = await rows(`${upsert} SET v = excluded.v RETURNING v::text`);
+  await db.query("ROLLBACK");
+  expect(updated).toEqual([other]);
+});
+
+test("a set operation ignores case only if both sides are citext", async () => {
+  const count = (query: string) => rows(`SELECT count(*) FROM (${query}) t`);
+  expect(await count("SELECT 'a'::text UNION SELECT 'A'::citext")).toEqual(["2"]);
+  expect(await count("SELECT 'A'::citext UNION SELECT 'a'::text")).toEqual(["2"]);
+  expect(await count("SELECT 'A'::citext EXCEPT SELECT 'a'::text")).toEqual(["1"]);
+  expect(await count("SELECT 'é' UNION SELECT 'É'::citext")).toEqual(["1"]);
+  expect(await count("SELECT 'É'::citext INTERSECT SELECT 'é'")).toEqual(["1"]);
+});
+
 test("counter_reset works over both listeners", async () => {
   await http.execute(["UPDATE filed SET n = counter_reset(?)", [7]]);
   await expectEverywhere("SELECT n FROM filed", ["7"]);

@@ -56,6 +56,7 @@ describe("the same answer as PostgreSQL", () => {
     SELECT x FROM unnest('{[1],[1.0],[1.50],[1.5],[10],NULL,NULL}'::jsonb[]) x EXCEPT SELECT '[1.00]' EXCEPT VALUES ('[1.500]'::jsonb), (NULL), ('[2]')
     SELECT (x ->> 0)::float8 FROM (SELECT x, 1 FROM unnest('{[1],[1.0],[1.50],[1.5],[10],NULL,NULL}'::jsonb[]) x INTERSECT VALUES ('[10.0]'::jsonb, 1), (NULL, 1), ('[1]', 2)) d
     SELECT interval '1 day' EXCEPT SELECT '24:00' UNION ALL (SELECT interval '2 days' INTERSECT SELECT '48:00')
+    SELECT count(DISTINCT ARRAY[x]), count(*) FILTER (WHERE ARRAY[x] = '{[1.000]}'), count(*) FILTER (WHERE ARRAY[x] < '{[2]}') FROM unnest('{[1],[1.0],[1.50],[1.5],[10],NULL,NULL}'::jsonb[]) x
     SELECT count(DISTINCT x) FROM unnest('{1 day,24:00,1:00}'::interval[]) x
     SELECT count(*), min(x), max(x), max(x) FILTER (WHERE x < '0:00') FROM (SELECT x FROM unnest('{1 day,24:00:00,-2 days,-1 hour,9:00,100:00,1 mon,NULL}'::interval[]) x UNION SELECT '48:00' UNION SELECT '2 days' UNION ALL SELECT '1 day') d
     SELECT clock - time '12:00', clock + interval '1 mon 15:00', interval '1:00' + clock, clock - interval '35:00', date '2024-02-28' + clock FROM c

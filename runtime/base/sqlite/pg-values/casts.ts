@@ -4,6 +4,7 @@ import { isInfinite, numericKey, roundNumeric } from "./decimals.ts";
 import { checkedLabel, enumOf, isEnum } from "./enums.ts";
 import { inetKey, inetText, parseInet } from "./inet.ts";
 import { parseJson } from "./json.ts";
+import { jsonbKey } from "./jsonb-operators.ts";
 import { decimalOf, parseFloating, parseNumeric, roundEven, toNumeric } from "./numbers.ts";
 import { PgError, quoted } from "./pg-error.ts";
 import { unpadded } from "./strings.ts";
@@ -81,7 +82,7 @@ export function arrayOrder(array: Stored, type: string): string {
   const { items, lengths, starts } = shapeOf(formOf(type).format(array));
   const keys = items.map((item) => {
     if (item === null) return "2";
-    const value = textForms[element].parse(item);
+    const value = element === "jsonb" ? jsonbKey(parseJson(item)) : textForms[element].parse(item);
     const key = isNumber(element)
       ? numericKey(numericOf(value))
       : element === "inet"

@@ -24,6 +24,29 @@ function withoutZeros(number: string): string {
 }
 
 /**
+ * SQL for a JSON array with the spellings of a document that an index may have. It extends a prefix by one number or zero at a
+ * time, and goes on only with the prefixes that some entry begins with.
+ * @param earlier the conditions on the index's earlier columns
+ */
+export function equalDocuments(
+  source: string,
+  earlier: readonly string[],
+  stored: string,
+  value: string | undefined,
+): string {
+  // Only the first entry is tested. A range would hold too much where the column's affinity turns the prefix into a number.
+  const tests = [...earlier, `${stored} >= "#next".value`].join(" AND ");
+  const first = `(SELECT ${stored} FROM ${source} WHERE ${tests} ORDER BY ${stored} LIMIT 1)`;
+  return `(WITH RECURSIVE "#prefixes" ("#wanted", "#prefix") AS (
+    SELECT ${value}, ''
+    UNION ALL
+    SELECT "#wanted", "#next".value
+    FROM "#prefixes", json_each(pg_jsonb_prefixes("#wanted", "#prefix")) AS "#next"
+    WHERE instr(${first}, "#next".value) = 1
+  ) SELECT json_group_array("#prefix") FROM "#prefixes" WHERE json_valid("#prefix"))`;
+}
+
+/**
  * A step in the search of an index for the document's spellings, of which there are infinitely many.
  * @param prefix empty, or the result of an earlier step
  * @returns the prefix with one more zero, and the prefix continued to the end of the next number or of the document

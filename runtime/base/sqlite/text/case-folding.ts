@@ -5,8 +5,8 @@
 import type { Folding } from "../pg-values/letter-case.ts";
 
 /**
- * A statement that ends with this comment asks that case-insensitive unique indexes ignore the case of all Unicode letters. On an
- * index or column, the comment asks the same for every statement.
+ * A statement that ends with this comment asks that unique indexes compare as PostgreSQL's do, and so ignore the case of all Unicode
+ * letters. On an index or column, the comment asks the same for every statement.
  */
 export const unicodeCaseMark = "/* Unicode case */";
 

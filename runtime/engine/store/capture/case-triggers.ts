@@ -1,6 +1,6 @@
 /**
- * Makes a unique index on `lower(…)`, `upper(…)` or a NOCASE column ignore the case of all letters in local writes, if
- * the index or the statement is PostgreSQL's. The index itself folds only ASCII, since it must work in any SQLite.
+ * Makes a unique index compare as PostgreSQL's does in local writes, if the index or the statement is PostgreSQL's. The index
+ * itself must work in any SQLite. So it ignores the case of ASCII letters only, and compares `jsonb` and intervals as text.
  */
 import { foldCase } from "../../../../core/schema/parse-schema.ts";
 import { takeApart } from "../../../../core/schema/schema-text.ts";
@@ -9,6 +9,7 @@ import { outlineExpression } from "../../../../core/sql/outline-expression.ts";
 import { quoteName, quoteText } from "../../../../core/sql/quoting.ts";
 import { textOf, wordsOf } from "../../../../core/sql/token-lists.ts";
 import type { Db } from "../../../base/sqlite/db.ts";
+import { equalDocuments } from "../../../base/sqlite/pg-values/jsonb-spellings.ts";
 import type { Folding } from "../../../base/sqlite/pg-values/letter-case.ts";
 import { sameInAnyCase, unicodeCaseMark } from "../../../base/sqlite/text/case-folding.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
@@ -19,8 +20,12 @@ interface Term {
   readonly column: string | null;
   readonly sql: string;
   readonly folding: Folding | null;
+  /** Set if equal values of the column's type may differ as text. */
+  readonly type: keyof typeof keyFunctions | null;
   readonly isMarked: boolean;
 }
+
+const keyFunctions = { jsonb: "pg_jsonb_key", interval: "pg_interval_us" };
 
 export const caseTriggerNames = ({ n }: TablePlan): string[] =>
   ["insert", "update"].map((event) => `patina_capture_${n}_case_${event}`);
@@ -31,32 +36,49 @@ export function caseTriggersOf(db: Db, plan: TablePlan): string[] {
   const [onInsert, onUpdate] = caseTriggerNames(plan);
   const trigger = (name: string | undefined, event: string, body: readonly string[]): string =>
     `CREATE TEMP TRIGGER ${name} AFTER ${event} ON main.${plan.table} WHEN patina_captures() BEGIN ${body.join("; ")}; END`;
-  const inserts = checks.map(({ sql }) => sql("1"));
+  const inserts = checks.flatMap(({ sql, isForInserts }) => (isForInserts ? sql("1") : []));
   // Rows that a merge has made equal stay writable.
   const updates = checks.map(({ sql, columns }) =>
     sql(columns.map((one) => `OLD.${one} IS NOT NEW.${one} COLLATE BINARY`).join(" OR ") || "0"),
   );
-  return [trigger(onInsert, "INSERT", inserts), trigger(onUpdate, "UPDATE", updates)];
+  const triggers = [trigger(onUpdate, "UPDATE", updates)];
+  return inserts.length === 0 ? triggers : [trigger(onInsert, "INSERT", inserts), ...triggers];
 }
 
-/** The statement that fails if another row has the new row's values, given a further condition; null if no term folds. */
+function isEqual({ sql, folding, type }: Term, i: number): string {
+  const key = type === null ? folding && `pg_${folding}` : keyFunctions[type];
+  return key === null
+    ? `${sql} = "#new"."#${i}"`
+    : `${key}(CAST(${sql} AS TEXT)) = ${key}(CAST("#new"."#${i}" AS TEXT))`;
+}
+
+/** A query for the rows that have the values of `#new` and meet a further condition; null if the index finds them all itself. */
+function rivalsIn(from: string, terms: Term[], where: string, further: string): string | null {
+  const at = terms.findIndex(({ folding, type }) => (folding ?? type) !== null);
+  const first = terms[at];
+  if (first === undefined) return null;
+  const { sql: term, folding, type } = first;
+  const [tests, value] = [terms.map(isEqual), `"#new"."#${at}"`];
+  const [conditions, later] = [
+    [where, ...tests.slice(0, at)],
+    [...tests.slice(at + 1), further],
+  ];
+  if (folding !== null)
+    return sameInAnyCase({ from, term, folding, conditions }, `SELECT ${value}`, later);
+  const test =
+    type === "jsonb"
+      ? `${term} IN (SELECT value FROM json_each(${equalDocuments(from, conditions, term, value)}))`
+      : tests[at];
+  return `SELECT 1 FROM ${from} WHERE ${[...conditions, test, ...later].join(" AND ")}`;
+}
+
+/** The statement that fails if another row has the new row's values, given a further condition; null if none is needed. */
 function checkOf(db: Db, { schema, table, keyNames }: TablePlan, index: UniqueIndex) {
   const { terms, where } = partsOf(db, schema.name, index);
-  const at = terms.findIndex(({ folding }) => folding !== null);
-  const first = terms[at];
-  if (first?.folding === undefined || first.folding === null) return null;
-  const isEqual = ({ sql, folding }: Term, i: number): string =>
-    folding === null
-      ? `${sql} = "#new"."#${i}"`
-      : `pg_${folding}(CAST(${sql} AS TEXT)) = pg_${folding}(CAST("#new"."#${i}" AS TEXT))`;
-  const tests = terms.map(isEqual);
   const isNew = `(${keyNames.join(", ")}) = (${keyNames.map((key) => `NEW.${key}`).join(", ")})`;
   const from = `main.${table}`;
-  const rivals = sameInAnyCase(
-    { from, term: first.sql, folding: first.folding, conditions: [where, ...tests.slice(0, at)] },
-    `SELECT "#new"."#${at}"`,
-    [...tests.slice(at + 1), `NOT ${isNew}`],
-  );
+  const rivals = rivalsIn(from, terms, where, `NOT ${isNew}`);
+  if (rivals === null) return null;
   const values = terms.map(({ sql }, i) => `${sql} AS "#${i}"`).join(", ");
   const row = `SELECT ${values} FROM ${from} WHERE ${isNew} AND ${where}`;
   // The error uses SQLite's own wording, which clients parse to find the constraint.
@@ -67,6 +89,8 @@ function checkOf(db: Db, { schema, table, keyNames }: TablePlan, index: UniqueIn
   const applies = terms.some(({ isMarked }) => isMarked) ? "1" : "patina_folds_case()";
   return {
     columns: index.columns.map(quoteName),
+    // For a plain index, a translated INSERT looks for equal documents and intervals itself, and for all its rows at once.
+    isForInserts: index.workedOut || terms.some(({ folding }) => folding !== null),
     sql: (condition: string): string =>
       `SELECT CASE WHEN ${applies} AND (${condition}) THEN (SELECT ${fail} FROM (${row}) AS "#new" WHERE EXISTS (${rivals})) END`,
   };
@@ -88,9 +112,21 @@ function partsOf(db: Db, table: string, index: UniqueIndex): { terms: Term[]; wh
     const folding = (call?.toLowerCase() as Folding | undefined) ?? (ignoresCase ? "lower" : null);
     const definition = column !== null && ignoresCase ? definitionOf(db, table, column) : text;
     const isMarked = definition.includes(unicodeCaseMark);
-    return { column, sql: `(${text} COLLATE ${quoteName(coll)})`, folding, isMarked };
+    const type = column === null ? null : typeOf(db, table, column);
+    return { column, sql: `(${text} COLLATE ${quoteName(coll)})`, folding, type, isMarked };
   });
   return { terms, where: `(${textOf(statement, outline.where) || "1"})` };
+}
+
+function typeOf(db: Db, table: string, column: string): Term["type"] {
+  const declared = db
+    .prepare<[string, string], string>(
+      "SELECT lower(type) FROM pragma_table_xinfo(?) WHERE name = ?",
+    )
+    .pluck()
+    .get(table, column);
+  const type = /^(jsonb|interval)\b(?!.*(?:\[|\barray\b))/.exec(declared ?? "")?.[1];
+  return (type as Term["type"] | undefined) ?? null;
 }
 
 function definitionOf(db: Db, table: string, column: string): string {

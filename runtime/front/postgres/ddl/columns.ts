@@ -218,6 +218,9 @@ export function changeType(
         sql: enumCheck(column, to.labels),
       });
   });
+  // Equal values of these types may differ as text, which shows only now that the column has the type.
+  if (to.family === "jsonb" || to.family === "interval")
+    for (const key of keys) validate(draft, key);
   if (serial) makeSerial(draft, table, column, serial.sequence.name, serial.identity);
   if (isNotNull(before)) setNotNull(draft, table, column);
   checkDependents(draft, table, column, from, to, keys.length > 0);

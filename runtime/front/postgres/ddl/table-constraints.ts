@@ -150,10 +150,13 @@ export function validate(draft: Draft, one: Constraint): void {
     draft.refuseRows(table, `AS c WHERE ${isSet} AND NOT EXISTS (${parent})`, "23503", message);
   } else {
     const where = (one.kind === "index" && one.where) || "true";
-    // SQLite's own functions and NOCASE fold only ASCII.
     const keys = terms.map((term, i) => {
       const column = one.columns[i];
-      if (column && draft.typeOf(table, column).ignoresCase) return `pg_lower(${term})`;
+      const type = column ? draft.typeOf(table, column) : null;
+      if (type?.family === "jsonb") return `pg_jsonb_key(${term})`;
+      if (type?.family === "interval") return `pg_interval_us(${term})`;
+      // SQLite's own functions and NOCASE fold only ASCII.
+      if (type?.ignoresCase) return `pg_lower(${term})`;
       return term.includes(unicodeCaseMark) ? `pg_${term}` : term;
     });
     const rest = `WHERE ${isSet} AND (${where}) GROUP BY ${keys.join()} HAVING count(*) > 1`;

@@ -196,6 +196,10 @@ export function typeNamed(context: Context, name: TypeName): Type {
   throw unsupported(`type ${type}`);
 }
 
+/** A `citext` as `text`; any other value as it is. */
+export const caseSensitive = (value: Expr): Expr =>
+  value.ignoresCase ? { sql: `(${value.sql} COLLATE BINARY)`, type: value.type } : value;
+
 export function cast(context: Context, value: Expr, name: TypeName): Expr {
   const type = typeNamed(context, name);
   if (type === "text" && builtInName(name.names) === "citext")
@@ -215,9 +219,7 @@ export function cast(context: Context, value: Expr, name: TypeName): Expr {
     throw new PgError("42846", `cannot cast type ${shown(value.type)} to ${shown(type)}`);
   }
   const [size, scale = 0] = (name.typmods ?? []).map((node) => Number(constantText(node)));
-  const plain = value.ignoresCase
-    ? { sql: `(${value.sql} COLLATE BINARY)`, type: value.type }
-    : value;
+  const plain = caseSensitive(value);
   const converted = convert(context, plain, type);
   if (size === undefined) return { ...converted, typmod: -1 };
   // An interval's first modifier is the mask of its fields, and its second the precision.

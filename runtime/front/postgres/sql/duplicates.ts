@@ -6,13 +6,13 @@ import { type Expr, shown } from "./typed.ts";
 /** For the places in which SQLite compares the values themselves. */
 export function distinctKey(value: Expr): string {
   if (value.type === "bpchar") return `(${value.sql} COLLATE RTRIM)`;
-  if (value.type === "jsonb" || keyOf(value, "equality") === value.sql) return value.sql;
+  if (value.type.startsWith("jsonb") || keyOf(value, "equality") === value.sql) return value.sql;
   throw unsupported(`DISTINCT on type ${value.ignoresCase ? "citext" : shown(value.type)}`);
 }
 
 /** Equal values of these types can differ as text: `1 day` and `24:00:00`, `[1]` and `[1.0]`, or `É` and `é` in `citext`. */
 export const hasSpellings = ({ type, ignoresCase }: Expr): boolean =>
-  type === "interval" || type === "jsonb" || ignoresCase === true;
+  type === "interval" || type.startsWith("jsonb") || ignoresCase === true;
 
 /** The key for DISTINCT or a set operation. Equal values with different spellings survive it, and are merged by grouping. */
 export const roughKey = (value: Expr): string =>

@@ -46,8 +46,8 @@ export function keyOf(value: Expr, use: "equality" | "order"): string {
   const { sql, type } = value;
   if (type === "bpchar") return withoutPadding(value);
   if (use === "equality" && value.ignoresCase) return `pg_lower(${sql})`;
-  if (use === "equality" && elementOf(type) !== null) return arrayKey(value);
-  if (/^(?!enum|json|interval|bpchar|timetz).*\]$/.test(type))
+  if (use === "equality" && elementOf(type) !== null && type !== "jsonb[]") return arrayKey(value);
+  if (/^(?!enum|json\[|interval|bpchar|timetz).*\]$/.test(type))
     return `pg_array_key(${value.stored ?? sql}, '${type}')`;
   if (use === "order" && type === "timetz") return `pg_timetz_key(${sql})`;
   if (use === "order" && type === "inet") return `pg_inet_key(${sql})`;

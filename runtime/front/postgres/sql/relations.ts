@@ -313,7 +313,11 @@ export class Relations {
       reads: null,
       foldsCase:
         ["lower", "upper", "nocase"].some((word) => inIndexes.has(word)) ||
-        columns.some((one) => one.ignoresCase && inIndexes.has(foldCase(one.name))),
+        columns.some(
+          ({ name: column, type: its, ignoresCase }) =>
+            (ignoresCase || its === "jsonb" || its === "interval") &&
+            inIndexes.has(foldCase(column)),
+        ),
       sessionViews: this.#clocks.sessionViews(name),
       utcClock: this.#clocks.utcClock(name),
     };

@@ -2,7 +2,7 @@
 import type { CommonTableExpr, Node, SelectStmt, WithClause } from "libpg-query";
 import { PgError } from "../errors.ts";
 import { orderBy, sortKeys } from "./aggregates.ts";
-import { argumentOf, settled, unified } from "./casts.ts";
+import { caseSensitive, argumentOf, settled, unified } from "./casts.ts";
 import type { Context } from "./context.ts";
 import { condition } from "./expressions.ts";
 import { derived, fromClause, renamed } from "./from.ts";
@@ -157,9 +157,15 @@ function matched(
   if (left.length !== right.columns.length) {
     throw new PgError("42601", `each ${name} query must have the same number of columns`);
   }
-  return right.columns.map(
-    ({ value }, i) => unified(context, name, [left[i] as Expr, value]) as [Expr, Expr],
-  );
+  return right.columns.map(({ value }, i) => {
+    const pair = [left[i] as Expr, value];
+    // `citext` and `text` have the common type `text`.
+    const isText = pair.some(({ type, ignoresCase }) => type !== "unknown" && !ignoresCase);
+    const ignoresCase = !isText && pair.some((one) => one.ignoresCase);
+    return unified(context, name, pair).map((one) =>
+      ignoresCase ? { ...one, ignoresCase } : caseSensitive(one),
+    ) as [Expr, Expr];
+  });
 }
 
 function setOperation(

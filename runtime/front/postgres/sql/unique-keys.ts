@@ -9,6 +9,7 @@ import type { Context } from "./context.ts";
 import { columnNamed, type Relation, type RelationColumn } from "./relations.ts";
 import { isVolatile } from "./typed.ts";
 import { sameInAnyCase } from "../../../base/sqlite/text/case-folding.ts";
+import { equalDocuments } from "../../../base/sqlite/pg-values/jsonb-spellings.ts";
 import { foldedKeysOf } from "./citext.ts";
 
 type Key = readonly RelationColumn[];
@@ -17,6 +18,9 @@ type Written = (column: RelationColumn) => string | undefined;
 
 const hasSpellings = ({ type }: RelationColumn): boolean =>
   /^(date|time(stamp)?(tz)?|uuid|interval|bpchar|inet|jsonb)$|\]$/.test(type);
+/** PostgreSQL itself stores equal values of these types in different forms. */
+const keepsSpelling = ({ type }: RelationColumn): boolean =>
+  type === "interval" || type === "jsonb";
 const of = (table: string, { name }: RelationColumn): string => `${table}.${quoteName(name)}`;
 const [found, newRows, newRow] = ['"#found"', '"#rows"', '"#row"'];
 
@@ -32,29 +36,6 @@ function keysWith(
     (key) =>
       key.includes(column) && key.every((one) => !one.generated && written(one) !== undefined),
   );
-}
-
-/**
- * SQL for a JSON array with the spellings of a document that an index may have. It extends a prefix by one number or zero at a
- * time, and goes on only with the prefixes that some entry begins with.
- * @param earlier the conditions on the index's earlier columns
- */
-function equalDocuments(
-  source: string,
-  earlier: readonly string[],
-  stored: string,
-  value: string | undefined,
-): string {
-  // Only the first entry is tested. A range would hold too much where the column's affinity turns the prefix into a number.
-  const tests = [...earlier, `${stored} >= "#next".value`].join(" AND ");
-  const first = `(SELECT ${stored} FROM ${source} WHERE ${tests} ORDER BY ${stored} LIMIT 1)`;
-  return `(WITH RECURSIVE "#prefixes" ("#wanted", "#prefix") AS (
-    SELECT ${value}, ''
-    UNION ALL
-    SELECT "#wanted", "#next".value
-    FROM "#prefixes", json_each(pg_jsonb_prefixes("#wanted", "#prefix")) AS "#next"
-    WHERE instr(${first}, "#next".value) = 1
-  ) SELECT json_group_array("#prefix") FROM "#prefixes" WHERE json_valid("#prefix"))`;
 }
 
 /** FROM and WHERE for the rows with this key. Intervals have too many spellings to look each up. */
@@ -122,7 +103,7 @@ function inKey(
 ): string[] {
   const stored = valueIn(column, rowsWith(table, key, written));
   // Only these can be spelled in two ways within the statement.
-  if (!/^(interval|jsonb)$/.test(column.type) && !column.modifier?.keepsPadding) return [stored];
+  if (!keepsSpelling(column) && !column.modifier?.keepsPadding) return [stored];
   const given = key.filter((one) => columns.includes(one));
   const meanings = (row: string, some: Key = given): string =>
     some.map((one) => meaning(one, of(row, one))).join(", ");
@@ -178,21 +159,30 @@ const firstOf = (searches: readonly string[], value: string): string =>
 /**
  * The text to put before and after the VALUES or SELECT of an INSERT into these columns.
  * @param onlyCompared the columns whose new value ON CONFLICT has no use for, so that its case may change
+ * @param arbiter the key on whose conflict DO UPDATE acts
  */
 export function aroundInserted(
   context: Context,
   relation: Relation,
   columns: Key,
   onlyCompared: Key = [],
+  arbiter: Key = [],
 ): readonly [string, string] {
+  const table = quoteName(relation.name);
   const isConstant = /^\(?('[^']*'|[\d.-]+|true|false)\s*\)?$/i;
   const written: Written = (column) =>
     columns.includes(column) ? of(newRow, column) : isConstant.exec(column.default)?.[0];
   const values = columns.map((column) => {
     const keys = keysWith(context, relation, column, written);
-    const searches = keys.flatMap((key) =>
-      inKey(quoteName(relation.name), key, columns, column, written),
-    );
+    const searches = keys.flatMap((key) => inKey(table, key, columns, column, written));
+    // The client sees how these are spelled, so DO UPDATE must get what it has sent. A trigger checks the updated row.
+    if (
+      searches.length > 0 &&
+      keepsSpelling(column) &&
+      arbiter.length > 0 &&
+      !arbiter.includes(column)
+    )
+      searches.unshift(`(SELECT ${written(column)} ${rowsWith(table, arbiter, written)})`);
     if (onlyCompared.includes(column))
       searches.push(...inAnyCase(context, relation, column, written));
     return firstOf(

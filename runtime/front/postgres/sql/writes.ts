@@ -210,7 +210,10 @@ export function insert(statement: InsertStmt, outer: Scope): Write {
   const onlyCompared = columns.filter(
     ({ name }) => conflict !== "" && !conflict.includes(`excluded.${quoteName(name)}`),
   );
-  source = aroundInserted(outer.context, relation, columns, onlyCompared).join(source);
+  const key = upsert?.predicate === "" ? upsert.key : [];
+  const inKey = columns.filter(({ name }) => key.includes(quoteName(name)));
+  const arbiter = inKey.length === key.length ? inKey : [];
+  source = aroundInserted(outer.context, relation, columns, onlyCompared, arbiter).join(source);
   if (query !== undefined && query.valuesLists?.length !== 1) {
     // SQLite's subquery would see the statement's earlier rows.
     if (conflict.split(` ${target.sql} AS "#`).some((rest) => /^\d/.test(rest)))
