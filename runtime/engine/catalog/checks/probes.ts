@@ -85,7 +85,8 @@ export async function runProbe(probe: RepeatedProbe, stopped: AbortSignal): Prom
 function reasonOf({ message, code = "" }: NodeJS.ErrnoException): string {
   if (/SELF_SIGNED|^UNABLE_TO_/.test(code))
     return `${message.split(";")[0]}; install its authority on this host and restart the node, or set tls_skip_verify`;
-  if (message.includes("wrong version number")) return "the server does not use TLS on this port";
+  if (code === "EPROTO" || code === "ERR_SSL_WRONG_VERSION_NUMBER")
+    return `the handshake failed; check that the server uses TLS on this port (${message.trim()})`;
   return message || code;
 }
 

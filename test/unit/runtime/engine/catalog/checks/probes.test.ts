@@ -156,7 +156,7 @@ test("HTTPS and TCP checks verify the certificate unless they are told not to", 
   ]);
   expect((await probe({ http })).output).toContain("install its authority on this host");
   const plain = await listening(createServer(answer));
-  expect((await probe({ http: `https://${plain}/200` })).output).toContain("does not use TLS");
+  expect((await probe({ http: `https://${plain}/200` })).output).toContain("TLS on this port");
   await once(server.close(), "close");
   expect((await probe({ tcp: target })).output).toContain("ECONNREFUSED");
 });
