@@ -7,7 +7,7 @@ import { argumentOf, convert, isImplicit, settled, unified } from "./casts.ts";
 import type { Context } from "./context.ts";
 import { noFunction } from "./functions.ts";
 import { jsonResult, member, objectKey } from "./json.ts";
-import { distinctKey, hasSpellings } from "./duplicates.ts";
+import { distinctKey, hasSpellings } from "./spellings/duplicates.ts";
 import { keyOf } from "./operators.ts";
 import type { Scope } from "./scope.ts";
 import { builtInName, constantText, only, open, unsupported } from "./tree.ts";

@@ -20,7 +20,7 @@ import {
   writable,
   nullsMarkFor,
 } from "./writes.ts";
-import { aroundInserted } from "./unique-keys.ts";
+import { aroundInserted } from "./spellings/unique-keys.ts";
 
 export function copyOptions(statement: CopyStmt): CopyOptions {
   if (statement.filename !== undefined) {

@@ -24,7 +24,7 @@ import {
   amongSpellings,
 } from "./typed.ts";
 import { implied, isRepeatable, within } from "./time-indexes.ts";
-import { citextLookup } from "./citext.ts";
+import { citextLookup } from "./spellings/citext.ts";
 
 export const comparisons = new Set(["=", "<>", "<", "<=", ">", ">="]);
 

@@ -7,7 +7,7 @@ import type { Context } from "./context.ts";
 import { condition } from "./expressions.ts";
 import { derived, fromClause, renamed } from "./from.ts";
 import { LockingClauses } from "./locking.ts";
-import { combined, distinctKey, regrouped, roughKey } from "./duplicates.ts";
+import { combined, distinctKey, regrouped, roughKey } from "./spellings/duplicates.ts";
 import { keyOf } from "./operators.ts";
 import { pick, type Rows, type Scope } from "./scope.ts";
 import { withSetsInFrom } from "./select-list/set-functions.ts";

@@ -21,7 +21,7 @@ import {
   type Type,
 } from "./typed.ts";
 import { amongTimes, isTimeColumn } from "./time-indexes.ts";
-import { citextLookup } from "./citext.ts";
+import { citextLookup } from "./spellings/citext.ts";
 
 export function arrayOf(values: readonly Expr[], element: Type): Expr {
   if (element === "bytea" || elementOf(element) !== null)

@@ -26,7 +26,7 @@ import { select, valuesLists, withClause } from "./select.ts";
 import { targetsOf } from "./targets.ts";
 import { as, builtInName, only, open, strings, unsupported } from "./tree.ts";
 import type { Named } from "./typed.ts";
-import { aroundInserted, respelled } from "./unique-keys.ts";
+import { aroundInserted, respelled } from "./spellings/unique-keys.ts";
 import { resetFunction } from "../../../base/sqlite/text/counter-reset.ts";
 import { unicodeCaseMark } from "../../../base/sqlite/text/case-folding.ts";
 import { defaultFor, refuseUtcClock } from "./session-time/fill-in.ts";

@@ -3,13 +3,13 @@
  * compares the stored text. So a key that a row already has is written in that row's spelling, and the table's own constraint then
  * reports the conflict or starts ON CONFLICT. A foreign key takes its parent's spelling.
  */
-import { quoteName } from "../../../../core/sql/quoting.ts";
-import { holds } from "../../../engine/rights/authenticator.ts";
-import type { Context } from "./context.ts";
-import { columnNamed, type Relation, type RelationColumn } from "./relations.ts";
-import { isVolatile } from "./typed.ts";
-import { sameInAnyCase } from "../../../base/sqlite/text/case-folding.ts";
-import { equalDocuments } from "../../../base/sqlite/pg-values/jsonb-spellings.ts";
+import { quoteName } from "../../../../../core/sql/quoting.ts";
+import { holds } from "../../../../engine/rights/authenticator.ts";
+import type { Context } from "../context.ts";
+import { columnNamed, type Relation, type RelationColumn } from "../relations.ts";
+import { isVolatile } from "../typed.ts";
+import { sameInAnyCase } from "../../../../base/sqlite/text/case-folding.ts";
+import { equalDocuments } from "../../../../base/sqlite/pg-values/jsonb-spellings.ts";
 import { foldedKeysOf } from "./citext.ts";
 
 type Key = readonly RelationColumn[];

@@ -2,14 +2,14 @@
  * Lets comparisons of `citext` use indexes. Such a column has SQLite's collation NOCASE, which ignores the case of ASCII letters
  * only, whereas translated comparisons ignore the case of all letters, as `lower` does.
  */
-import { sameInAnyCase } from "../../../base/sqlite/text/case-folding.ts";
-import { isRepeatable } from "./time-indexes.ts";
-import type { Expr } from "./typed.ts";
-import { outlineExpression } from "../../../../core/sql/outline-expression.ts";
-import { nameOf, wordsOf } from "../../../../core/sql/token-lists.ts";
-import { foldCase } from "../../../../core/schema/parse-schema.ts";
-import type { Folding } from "../../../base/sqlite/pg-values/letter-case.ts";
-import type { Relation, RelationColumn } from "./relations.ts";
+import { sameInAnyCase } from "../../../../base/sqlite/text/case-folding.ts";
+import { isRepeatable } from "../time-indexes.ts";
+import type { Expr } from "../typed.ts";
+import { outlineExpression } from "../../../../../core/sql/outline-expression.ts";
+import { nameOf, wordsOf } from "../../../../../core/sql/token-lists.ts";
+import { foldCase } from "../../../../../core/schema/parse-schema.ts";
+import type { Folding } from "../../../../base/sqlite/pg-values/letter-case.ts";
+import type { Relation, RelationColumn } from "../relations.ts";
 
 /**
  * A further condition with which SQLite finds the rows by the column's index. It is true or NULL wherever the folded

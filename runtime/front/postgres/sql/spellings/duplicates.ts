@@ -1,7 +1,7 @@
 /** Removes duplicates for DISTINCT and set operations. SQLite compares values as text, whereas equal values may be spelled differently. */
-import { keyOf } from "./operators.ts";
-import { unsupported } from "./tree.ts";
-import { type Expr, shown } from "./typed.ts";
+import { keyOf } from "../operators.ts";
+import { unsupported } from "../tree.ts";
+import { type Expr, shown } from "../typed.ts";
 
 /** For the places in which SQLite compares the values themselves. */
 export function distinctKey(value: Expr): string {
