@@ -39,7 +39,7 @@ export class PurgedRows {
 
   /** Call when these tables are emptied. */
   drop(tables: ReadonlySet<string>): void {
-    for (const { rows } of this.#eras) {
+    for (const rows of [this.#named, ...this.#eras.map((era) => era.rows)]) {
       for (const row of rows.keys()) if (tables.has(tableOf(row))) rows.delete(row);
     }
   }

@@ -8,7 +8,7 @@ import { createRun } from "../../../sim/run/run.ts";
 import { parseScenario } from "../../../sim/scenario/parse.ts";
 import type { Scenario } from "../../../sim/scenario/scenario.ts";
 import { deep } from "../../depth.ts";
-import { verdictOf } from "../../search/old-rows/old-rows.ts";
+import { planOf, verdictOf } from "../../search/old-rows/old-rows.ts";
 
 const write = (atMs: number, node: number, ...ops: unknown[]) => ({ kind: "ops", atMs, node, ops });
 
@@ -153,6 +153,12 @@ test.each(["all", "first"] as const)(
       ).toBeNull();
   },
 );
+
+test("SI39: what the source of a snapshot has purged in a former region takes no row away at a power loss", () => {
+  const plan = planOf("sweep/4028");
+  expect(plan).toMatchObject({ scenario: { name: "region-forgets" }, store: "memory" });
+  expect(verdictOf(plan).failure).toBeNull();
+});
 
 test("SI39, CT22: a purge leaves the rows of a custom merge policy unchanged too", () => {
   const bits: CustomPolicy = {
