@@ -204,6 +204,7 @@ test.each([
   for (const [statements, code] of [
     ["CREATE UNIQUE INDEX ON pairs (v)", "23505"],
     ["ALTER TABLE pairs ADD UNIQUE (v)", "23505"],
+    [`${byOwner}; ALTER TABLE pairs ALTER v TYPE text USING 'word'`, "ok"],
     [
       `ALTER TABLE pairs ADD UNIQUE (t); ALTER TABLE pairs ALTER t TYPE ${type} USING t::${type}`,
       "23505",

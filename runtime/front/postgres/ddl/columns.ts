@@ -204,7 +204,8 @@ export function changeType(
         if (!keepsTypeMeanwhile) clauses.type = "";
       });
       if (update !== null) draft.rewrite(table, update);
-      for (const key of keys) validate(draft, key);
+      const typeOf = (name: string) => (same(name, column) ? to : draft.typeOf(table, name));
+      for (const key of keys) validate(draft, key, typeOf);
     });
   draft.editColumn(table, column, (clauses) => {
     clauses.type = to.declared;
@@ -218,9 +219,6 @@ export function changeType(
         sql: enumCheck(column, to.labels),
       });
   });
-  // Equal values of these types may differ as text, which shows only now that the column has the type.
-  if (to.family === "jsonb" || to.family === "interval")
-    for (const key of keys) validate(draft, key);
   if (serial) makeSerial(draft, table, column, serial.sequence.name, serial.identity);
   if (isNotNull(before)) setNotNull(draft, table, column);
   checkDependents(draft, table, column, from, to, keys.length > 0);

@@ -136,8 +136,15 @@ export function checkReference(draft: Draft, key: ForeignKey): void {
     });
 }
 
-/** Fails the statement if a row of this node breaks the constraint. */
-export function validate(draft: Draft, one: Constraint): void {
+/**
+ * Fails the statement if a row of this node breaks the constraint.
+ * @param typeOf the type of a column's values, which during a conversion is not the declared one
+ */
+export function validate(
+  draft: Draft,
+  one: Constraint,
+  typeOf = (column: string) => draft.typeOf(one.table, column),
+): void {
   const { table, name } = one;
   const terms = one.kind === "index" ? one.terms.map(({ text }) => text) : quoted(one.columns);
   const isSet = terms.map((term) => `(${term}) IS NOT NULL`).join(" AND ");
@@ -152,7 +159,7 @@ export function validate(draft: Draft, one: Constraint): void {
     const where = (one.kind === "index" && one.where) || "true";
     const keys = terms.map((term, i) => {
       const column = one.columns[i];
-      const type = column ? draft.typeOf(table, column) : null;
+      const type = column ? typeOf(column) : null;
       if (type?.family === "jsonb") return `pg_jsonb_key(${term})`;
       if (type?.family === "interval") return `pg_interval_us(${term})`;
       // SQLite's own functions and NOCASE fold only ASCII.
