@@ -284,6 +284,88 @@ test("citext is equal in all letters wherever a query compares it", async () => 
     );
 });
 
+test("an expression is citext wherever it is in PostgreSQL", async () => {
+  const expressions = [
+    "coalesce(x, 'É')",
+    "coalesce(x, 'É'::text)",
+    "CASE WHEN id > 0 THEN x END",
+    "CASE WHEN id > 0 THEN x ELSE id::text END",
+    "nullif(x, 'a')",
+    "greatest(x, 'a')",
+    "least(x::text::citext, 'ü')",
+    "x::text::citext",
+    "x::text::citext || ''",
+    "(SELECT x FROM t u WHERE u.id = t.id)",
+    "(SELECT max(x) FROM t u WHERE u.id = t.id)",
+    "(SELECT min(coalesce(x, '')) FROM t u WHERE u.id IN (t.id, 6))",
+    "lag(x) OVER (ORDER BY id)",
+    "(ARRAY[x])[1]",
+    "(SELECT array_agg(x) FROM t u WHERE u.id = t.id)[1]",
+    "(ARRAY(SELECT x FROM t u WHERE u.id = t.id))[1]",
+    "(SELECT e FROM unnest(ARRAY[x]) e)",
+    "(SELECT column1 FROM (VALUES ('Émile'::citext)) l)",
+    "(WITH RECURSIVE r (c) AS (SELECT 'Émile'::citext UNION ALL SELECT c FROM r WHERE false) SELECT c FROM r)",
+  ];
+  const queries = expressions.flatMap((sql) => {
+    const from = `FROM (SELECT id, ${sql} AS e FROM t) s`;
+    return [
+      `SELECT (${sql}) = 'éMILE' AS a, (${sql}) = 'EMILE' AS b, (${sql}) < 'F' AS c FROM t ORDER BY id`,
+      `SELECT count(DISTINCT e) ${from}`,
+      `SELECT id ${from} WHERE id > 2 ORDER BY e, id`,
+    ];
+  });
+  const definition = `CREATE TABLE t (id int PRIMARY KEY, x citext);
+    INSERT INTO t VALUES (1, 'Émile'), (2, 'émile'), (3, 'Zoe'), (4, 'emile'), (5, NULL), (6, 'yann')`;
+  expect(await expectSame(definition, queries)).toBe(true);
+});
+
+test.each([
+  ["citext", "Émile", "éMILE", "Öz"],
+  ["jsonb", "[1.0]", "[1]", "[2]"],
+  ["interval", "1 day", "24:00:00", "2 days"],
+])("arrays of %s compare by their elements' values", async (type, stored, equal, other) => {
+  const array = (...items: string[]) => `'{${items.map((item) => `"${item}"`).join()}}'`;
+  const insert = (id: number, value: string) => `INSERT INTO t VALUES (${id}, ${value})`;
+  const conditions = [
+    ...["=", "<>", "<", "@>", "<@", "&&"].map((operator) => `x ${operator} ${array(equal)}`),
+    `x @> ARRAY['${equal}']::${type}[]`,
+    `x && ${array(equal)}::${type}[]`,
+    `'${equal}' = ANY (x)`,
+    `x[1] = '${equal}'`,
+    `array_position(x, '${equal}')`,
+    `cardinality(array_remove(x, '${equal}'))`,
+    `array_append(x, '${stored}') @> ${array(equal)}`,
+  ];
+  const isAccepted = await expectSame(`CREATE TABLE t (id int PRIMARY KEY, x ${type}[])`, [
+    `${insert(1, array(stored))}, (2, ${array(equal)}), (3, ${array(other, stored)}), (4, NULL), (5, '{}')`,
+    ...conditions.map((sql) => `SELECT ${sql} FROM t ORDER BY id`),
+    "SELECT count(DISTINCT x) FROM t",
+    "SELECT count(*) FROM (SELECT DISTINCT x FROM t) d",
+    "SELECT count(*) FROM t GROUP BY x ORDER BY 1",
+    "CREATE UNIQUE INDEX u ON t (x)",
+    "DELETE FROM t WHERE id = 2",
+    "CREATE UNIQUE INDEX u ON t (x)",
+    `SELECT id FROM t WHERE x = ${array(equal)}`,
+    insert(6, array(equal)),
+    `${insert(7, array(equal))} ON CONFLICT DO NOTHING`,
+    `${insert(8, array(stored, other))}, (9, ${array(equal, other)})`,
+    `UPDATE t SET x = ${array(equal)} WHERE id = 3`,
+    `UPDATE t SET x = ${array(equal)} WHERE id = 1`,
+    "SELECT id, x::text FROM t ORDER BY id",
+  ]);
+  expect(isAccepted).toBe(true);
+});
+
+test("an array of text can become one of citext, and go back", async () => {
+  const search = "SELECT id FROM t WHERE 'éMILE' = ANY (x) AND x @> '{ÉMILE}'";
+  const definition = `CREATE TABLE t (id int PRIMARY KEY, x text[]); INSERT INTO t VALUES (1, '{Émile}')`;
+  const statements = ["citext", "text"].flatMap((type) => [
+    `ALTER TABLE t ALTER COLUMN x TYPE ${type}[]`,
+    search,
+  ]);
+  expect(await expectSame(definition, statements)).toBe(true);
+});
+
 test("a schema file's expressions have one value, or are refused outside UTC", async () => {
   for (const [sql, expected] of [
     ["SET TIME ZONE 'Asia/Tokyo'", ""],

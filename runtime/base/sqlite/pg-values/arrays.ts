@@ -41,14 +41,25 @@ export function elementsOf(array: Stored, element: ScalarName): Elements {
   });
 }
 
-/** `||`, `@>`, `<@`, `&&`, `position`, and `-` for `array_remove`. Equal elements must be spelled alike. */
-export function combineArrays(operator: string, a: Stored, b: Stored): Stored | null {
-  if (operator === "<@") return combineArrays("@>", b, a);
-  const [left, right] = [elementsOf(a, "text"), elementsOf(b, "text")];
-  if (operator === "||") return storedArray([...left, ...right]);
+/**
+ * `||`, `@>`, `<@`, `&&`, `position`, and `-` for `array_remove`.
+ * @param keyOf gives the same for equal elements
+ */
+export function combineArrays(
+  operator: string,
+  a: Stored,
+  b: Stored,
+  keyOf: (element: Stored) => Stored,
+): Stored | null {
+  if (operator === "<@") return combineArrays("@>", b, a, keyOf);
+  const [first, second] = [elementsOf(a, "text"), elementsOf(b, "text")];
+  if (operator === "||") return storedArray([...first, ...second]);
+  const keys = (elements: Elements): Elements =>
+    elements.map((one) => (one === null ? null : keyOf(one)));
+  const [left, right] = [keys(first), keys(second)];
   if (operator === "position") return BigInt(left.indexOf(right[0] ?? null) + 1) || null;
   const members = new Set(operator === "-" ? right : left);
-  if (operator === "-") return storedArray(left.filter((one) => !members.has(one)));
+  if (operator === "-") return storedArray(first.filter((_, i) => !members.has(left[i] ?? null)));
   members.delete(null);
   return BigInt(right[operator === "&&" ? "some" : "every"]((one) => members.has(one)));
 }

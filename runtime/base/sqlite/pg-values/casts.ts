@@ -1,10 +1,9 @@
 /** PostgreSQL's casts between stored values. SQLite's own CAST never fails, and knows only its storage classes. */
-import { arrayForm, elementsOf, hasOtherShape, shapeOf, storedArray } from "./arrays.ts";
-import { isInfinite, numericKey, roundNumeric } from "./decimals.ts";
+import { arrayForm, elementsOf, hasOtherShape, storedArray } from "./arrays.ts";
+import { isInfinite, roundNumeric } from "./decimals.ts";
 import { checkedLabel, enumOf, isEnum } from "./enums.ts";
-import { inetKey, inetText, parseInet } from "./inet.ts";
+import { inetText, parseInet } from "./inet.ts";
 import { parseJson } from "./json.ts";
-import { jsonbKey } from "./jsonb-operators.ts";
 import { decimalOf, parseFloating, parseNumeric, roundEven, toNumeric } from "./numbers.ts";
 import { PgError, quoted } from "./pg-error.ts";
 import { unpadded } from "./strings.ts";
@@ -30,7 +29,7 @@ export const integerNameOf = (type: string) =>
   Object.hasOwn(integerNames, type) ? integerNames[type as keyof typeof integerNames] : undefined;
 
 const isText = (type: string): boolean => /^(?:text|varchar|bpchar|name|char)$/.test(type);
-const isNumber = (type: string): boolean => /^(?:int\d|float\d|numeric|oid)$/.test(type);
+export const isNumber = (type: string): boolean => /^(?:int\d|float\d|numeric|oid)$/.test(type);
 const isInstant = (type: string): boolean => /^(?:date|timestamp(?:tz)?)$/.test(type);
 
 function scalarName(type: string): ScalarName {
@@ -38,7 +37,7 @@ function scalarName(type: string): ScalarName {
   if (Object.hasOwn(textForms, type)) return type as ScalarName;
   throw new PgError("42704", `type ${quoted(type)} does not exist`);
 }
-const elementOf = (type: string): ScalarName | null =>
+export const elementOf = (type: string): ScalarName | null =>
   type.endsWith("[]") ? scalarName(type.slice(0, -2)) : null;
 
 export function formOf(type: string, style = usualStyle): TextForm {
@@ -74,23 +73,6 @@ export function cast(value: Stored, from: string, to: string, style = usualStyle
     return to === "date" ? dateText(local) : timestampText(local);
   }
   return formOf(to, style).parse(formOf(from, style).format(value));
-}
-
-/** Text that sorts as the array does: by its elements, with NULL last, and then by its shape. */
-export function arrayOrder(array: Stored, type: string): string {
-  const element = elementOf(type) ?? "text";
-  const { items, lengths, starts } = shapeOf(formOf(type).format(array));
-  const keys = items.map((item) => {
-    if (item === null) return "2";
-    const value = element === "jsonb" ? jsonbKey(parseJson(item)) : textForms[element].parse(item);
-    const key = isNumber(element)
-      ? numericKey(numericOf(value))
-      : element === "inet"
-        ? inetKey(parseInet(item))
-        : value;
-    return `1${bytesOf(key).toString("hex")} `;
-  });
-  return `${keys.join("")}0${[lengths.length, ...lengths, ...starts].map((n) => 5e9 + n).join()}`;
 }
 
 /** Checks text, or an array of texts, against an enum or an array of it. */

@@ -6,7 +6,8 @@ import { hash } from "node:crypto";
 import { OpError } from "../../../../core/crdt/op-values.ts";
 import { arithmetic, math, noDeviations, withDeviation } from "./arithmetic.ts";
 import { combineArrays, flat, storedArray } from "./arrays.ts";
-import { arrayOrder, cast, labelled, toJson } from "./casts.ts";
+import { arrayOrder, elementKey } from "./array-keys.ts";
+import { cast, labelled, toJson } from "./casts.ts";
 import { numericKey, Sum, spread } from "./decimals.ts";
 import { compareNetworks, hostOf, inetKey, parseInet } from "./inet.ts";
 import { hashtext } from "./hashtext.ts";
@@ -56,6 +57,7 @@ import {
   addToInstant,
   extract,
   intervalArithmetic,
+  intervalLength,
   intervalOf,
   truncateIn,
 } from "./time-arithmetic.ts";
@@ -136,10 +138,7 @@ const strict = {
   pg_date_add: (date, days) => dateText(instantOf(date) + integerOf(days) * day),
   pg_interval: (operator, a, b) =>
     intervalText(intervalArithmetic(text(operator), intervalOf(a), b)),
-  pg_interval_us(interval) {
-    const { months, days, micros } = intervalOf(interval);
-    return checkedInteger(BigInt(months * 30 + days) * day + micros, "bigint");
-  },
+  pg_interval_us: (interval) => checkedInteger(intervalLength(interval), "bigint"),
   pg_date_trunc: (field, time, zone = utc) =>
     timestampText(truncateIn(text(zone), text(field), instantOf(time))),
   /** The zone that an argument of the type `text` or `interval` means. */
@@ -199,7 +198,8 @@ const strict = {
   pg_quote_ident: (s) => quoteIdentifier(text(s)),
   pg_quote_literal: (s) => quoteLiteral(text(s)),
   pg_join: (array, separator) => join(strings(flat(array)), text(separator)),
-  pg_arrays: (operator, a, b) => combineArrays(text(operator), a, b),
+  pg_arrays: (operator, a, b, element = "text") =>
+    combineArrays(text(operator), a, b, (item) => elementKey(text(element), item)),
   pg_flat: flat,
   pg_array_key: (array, type) => arrayOrder(array, text(type)),
   pg_enum: (value, type) => labelled(value, text(type)),

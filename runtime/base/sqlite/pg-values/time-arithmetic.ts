@@ -26,6 +26,12 @@ import { fromLocal, offsetAt, toLocal, utc } from "./time-zones.ts";
 
 export const intervalOf = (value: Stored): Interval => parseInterval(textOf(value));
 
+/** In microseconds. As in PostgreSQL's comparisons, a month has 30 days. */
+export function intervalLength(value: Stored): bigint {
+  const { months, days, micros } = intervalOf(value);
+  return BigInt(months * 30 + days) * day + micros;
+}
+
 /** Adds months, then days, both by the zone's calendar, and then the rest. */
 export function addToInstant(
   instant: bigint,

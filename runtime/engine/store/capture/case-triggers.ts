@@ -1,6 +1,7 @@
 /**
  * Makes a unique index compare as PostgreSQL's does in local writes, if the index or the statement is PostgreSQL's. The index
- * itself must work in any SQLite. So it ignores the case of ASCII letters only, and compares `jsonb` and intervals as text.
+ * itself must work in any SQLite. So it ignores the case of ASCII letters only, and compares `jsonb`, intervals and
+ * their arrays as text.
  */
 import { foldCase } from "../../../../core/schema/parse-schema.ts";
 import { takeApart } from "../../../../core/schema/schema-text.ts";
@@ -9,6 +10,7 @@ import { outlineExpression } from "../../../../core/sql/outline-expression.ts";
 import { quoteName, quoteText } from "../../../../core/sql/quoting.ts";
 import { textOf, wordsOf } from "../../../../core/sql/token-lists.ts";
 import type { Db } from "../../../base/sqlite/db.ts";
+import { equalityKey, keepsSpelling } from "../../../base/sqlite/pg-values/equality.ts";
 import { equalDocuments } from "../../../base/sqlite/pg-values/jsonb-spellings.ts";
 import type { Folding } from "../../../base/sqlite/pg-values/letter-case.ts";
 import { sameInAnyCase, unicodeCaseMark } from "../../../base/sqlite/text/case-folding.ts";
@@ -21,11 +23,9 @@ interface Term {
   readonly sql: string;
   readonly folding: Folding | null;
   /** Set if equal values of the column's type may differ as text. */
-  readonly type: keyof typeof keyFunctions | null;
+  readonly type: string | null;
   readonly isMarked: boolean;
 }
-
-const keyFunctions = { jsonb: "pg_jsonb_key", interval: "pg_interval_us" };
 
 export const caseTriggerNames = ({ n }: TablePlan): string[] =>
   ["insert", "update"].map((event) => `patina_capture_${n}_case_${event}`);
@@ -46,10 +46,12 @@ export function caseTriggersOf(db: Db, plan: TablePlan): string[] {
 }
 
 function isEqual({ sql, folding, type }: Term, i: number): string {
-  const key = type === null ? folding && `pg_${folding}` : keyFunctions[type];
-  return key === null
-    ? `${sql} = "#new"."#${i}"`
-    : `${key}(CAST(${sql} AS TEXT)) = ${key}(CAST("#new"."#${i}" AS TEXT))`;
+  const key = (value: string): string => {
+    const text = `CAST(${value} AS TEXT)`;
+    if (type !== null) return equalityKey(type, text);
+    return folding === null ? value : `pg_${folding}(${text})`;
+  };
+  return `${key(sql)} = ${key(`"#new"."#${i}"`)}`;
 }
 
 /** A query for the rows that have the values of `#new` and meet a further condition; null if the index finds them all itself. */
@@ -125,8 +127,9 @@ function typeOf(db: Db, table: string, column: string): Term["type"] {
     )
     .pluck()
     .get(table, column);
-  const type = /^(jsonb|interval)\b(?!.*(?:\[|\barray\b))/.exec(declared ?? "")?.[1];
-  return (type as Term["type"] | undefined) ?? null;
+  const [name = ""] = /^\w+/.exec(declared ?? "") ?? [];
+  const type = /\[|\barray\b/.test(declared ?? "") ? `${name}[]` : name;
+  return keepsSpelling(type) ? type : null;
 }
 
 function definitionOf(db: Db, table: string, column: string): string {

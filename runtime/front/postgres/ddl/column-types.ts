@@ -22,7 +22,7 @@ export interface ColumnType {
   readonly labels?: readonly string[];
   /** For an array of an enum, the name of the enum. */
   readonly ofEnum?: string | undefined;
-  /** Whether the type is `citext`. */
+  /** Whether the type is `citext` or an array of it. */
   readonly ignoresCase?: boolean;
   /** The constraints of a domain, those of the innermost domain first. */
   readonly constraints?: readonly Pg.Constraint[];
@@ -58,11 +58,18 @@ const declarations: Readonly<Record<string, string>> = {
 
 export function columnType(dump: OwnTypes, { arrayBounds, ...scalar }: Pg.TypeName): ColumnType {
   if (arrayBounds !== undefined) {
-    const { name, family, declared, isText } = columnType(dump, scalar);
+    const { name, family, declared, isText, ignoresCase = false } = columnType(dump, scalar);
     const isLost = isText === true || family === "enum" || family === "bytea";
     const array = isLost ? "TEXT ARRAY" : declared.replace(/(?=\()|$/, " ARRAY");
     const ofEnum = family === "enum" ? name : undefined;
-    return { name: `${name}[]`, family: "array", declared: array, isText: isLost, ofEnum };
+    return {
+      name: `${name}[]`,
+      family: "array",
+      declared: array,
+      isText: isLost,
+      ofEnum,
+      ignoresCase,
+    };
   }
   const [qualified, name = ""] = [builtInName(scalar.names), strings(scalar.names).at(-1)];
   const labels = dump.enums.get(qualified) ?? dump.enums.get(qualified.replace(/^public\./, ""));

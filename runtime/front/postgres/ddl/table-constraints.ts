@@ -12,6 +12,7 @@ import { moveComments } from "./comments.ts";
 import { type Draft, same } from "./draft.ts";
 import { setNotNull } from "./not-null.ts";
 import { constraintText } from "./table-text.ts";
+import { equalityKey, keepsSpelling } from "../../../base/sqlite/pg-values/equality.ts";
 import { unicodeCaseMark } from "../../../base/sqlite/text/case-folding.ts";
 
 const quoted = (names: readonly (string | null)[]): string[] =>
@@ -160,8 +161,7 @@ export function validate(
     const keys = terms.map((term, i) => {
       const column = one.columns[i];
       const type = column ? typeOf(column) : null;
-      if (type?.family === "jsonb") return `pg_jsonb_key(${term})`;
-      if (type?.family === "interval") return `pg_interval_us(${term})`;
+      if (type && keepsSpelling(type.name)) return equalityKey(type.name, term);
       // SQLite's own functions and NOCASE fold only ASCII.
       if (type?.ignoresCase) return `pg_lower(${term})`;
       return term.includes(unicodeCaseMark) ? `pg_${term}` : term;

@@ -128,17 +128,21 @@ const spread: Aggregate = (context, apply, name, value) => {
 };
 
 const extreme: Aggregate = (_, apply, name, value) => {
-  const { sql, type } = value;
+  const { sql, type, ignoresCase } = value;
   if (type === "bpchar") return { sql: apply(name, distinctKey(value)), type };
   if (isEnum(type)) {
     const labels = quoteText(JSON.stringify(enumOf(type).labels));
     return { sql: `(${labels} ->> ${apply(name, keyOf(value, "order"))})`, type };
   }
-  if (/^(inet|timetz|interval)$/.test(type) || elementOf(type) !== null) {
+  if (
+    /^(inet|timetz|interval)$/.test(type) ||
+    elementOf(type) !== null ||
+    (ignoresCase && keyOf(value, "order") !== sql)
+  ) {
     const key = keyOf(value, "order");
     const bytes = type === "interval" ? `pg_numeric_key(${key})` : key;
     const pair = apply(name, `hex(${bytes}) || ' ' || ${sql}`);
-    return { sql: `substr(ltrim(${pair}, '0123456789ABCDEF'), 2)`, type };
+    return { sql: `substr(ltrim(${pair}, '0123456789ABCDEF'), 2)`, type, ignoresCase };
   }
   if (type === "bytea") throw unsupported(`${name}() of this type`);
   if (![...numbers, ...times, ...texts, "time"].includes(type)) return null;
@@ -146,6 +150,7 @@ const extreme: Aggregate = (_, apply, name, value) => {
     sql: apply(name, sql),
     type: texts.includes(type) ? "text" : type,
     scale: scaleOf(value),
+    ignoresCase,
   };
 };
 
@@ -175,7 +180,11 @@ const arrayAggregate: Aggregate = (context, apply, _name, value) => {
     return storedColumn(array(context.exact(value).sql), "numeric[]", false, false);
   const all = array(sql);
   const isRough = type === "jsonb" && all.startsWith("nullif(json_group_array(DISTINCT ");
-  return { sql: isRough ? `pg_jsonb_distinct(${all})` : all, type: `${type}[]` };
+  return {
+    sql: isRough ? `pg_jsonb_distinct(${all})` : all,
+    type: `${type}[]`,
+    ignoresCase: value.ignoresCase,
+  };
 };
 
 const stringAggregate: Aggregate = (context, apply, _name, ...given) => {
@@ -330,7 +339,8 @@ function windowFunction(context: Context, name: string, args: readonly Expr[], o
     Expr,
   ];
   const all = [value, ...(offset === undefined ? [] : [offset]), ...rest];
-  return { sql: `${name}(${list(all)})${over}`, type: value.type, scale: scaleOf(value) };
+  const { type, ignoresCase } = value;
+  return { sql: `${name}(${list(all)})${over}`, type, scale: scaleOf(value), ignoresCase };
 }
 
 /** The bits of `frameOptions`, from PostgreSQL's parsenodes.h. */

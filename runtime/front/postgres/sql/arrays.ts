@@ -1,13 +1,13 @@
 /** Translates PostgreSQL's array operators and functions to SQLite's SQL. SQLite stores an array as JSON. */
-import { commonType, convert, isImplicit } from "./casts.ts";
+import { keepsSpelling } from "../../../base/sqlite/pg-values/equality.ts";
+import { areCitext, commonType, convert, isImplicit } from "./casts.ts";
 import type { Context } from "./context.ts";
 import { unsupported } from "./tree.ts";
 import { bool, type Expr, elementOf, shown } from "./typed.ts";
 
 /** SQL whose values are the same text if the arrays are equal. */
 export function arrayKey({ sql, type, stored }: Expr): string {
-  if (/^(json|interval|bpchar)\[/.test(type))
-    throw unsupported(`comparing values of type ${shown(type)}`);
+  if (/^(json|bpchar)\[/.test(type)) throw unsupported(`comparing values of type ${shown(type)}`);
   // A fraction has several spellings in JSON.
   const isNormal = stored !== undefined || !/^(float|numeric)/.test(type);
   return isNormal ? sql : `pg_cast(${sql}, '${type}', '${type}')`;
@@ -18,21 +18,25 @@ export const flat = ({ sql }: Expr): string => `pg_flat(${sql})`;
 
 /** An array of this one element. */
 function wrapped(context: Context, element: Expr, array: Expr): Expr {
-  const { sql, type } =
-    element.type === "unknown" ? convert(context, element, array.type.slice(0, -2)) : element;
-  return { sql: `json_array(${sql})`, type: `${type}[]` };
+  const isUntyped = element.type === "unknown";
+  const { sql, type } = isUntyped ? convert(context, element, array.type.slice(0, -2)) : element;
+  const { ignoresCase } = isUntyped ? array : element;
+  return { sql: `json_array(${sql})`, type: `${type}[]`, ignoresCase };
 }
 
 function combined(context: Context, name: string, left: Expr, right: Expr): Expr | null {
   const type = commonType([left, right]);
   if (type === null) return null;
   const [a, b] = [convert(context, left, type), convert(context, right, type)];
+  const ignoresCase = areCitext([left, right]);
   if (name === "||") {
-    return { sql: `coalesce(pg_arrays('||', ${a.sql}, ${b.sql}), ${a.sql}, ${b.sql})`, type };
+    const sql = `coalesce(pg_arrays('||', ${a.sql}, ${b.sql}), ${a.sql}, ${b.sql})`;
+    return { sql, type, ignoresCase };
   }
-  const sql = `pg_arrays('${name}', ${arrayKey(a)}, ${arrayKey(b)})`;
+  const element = ignoresCase ? "citext" : keepsSpelling(type) ? elementOf(type) : "text";
+  const sql = `pg_arrays('${name}', ${arrayKey(a)}, ${arrayKey(b)}, '${element}')`;
   if (name === "position") return { sql, type: "int4" };
-  return name === "-" ? { sql, type } : bool(sql);
+  return name === "-" ? { sql, type, ignoresCase } : bool(sql);
 }
 
 /** One of `|| @> <@ &&`, with an array on at least one side. @returns null if the types do not fit */

@@ -180,7 +180,12 @@ export function commonType(values: readonly Expr[]): Type | null {
 export function unified(context: Context, place: string, values: readonly Expr[]): Expr[] {
   const type = commonType(values);
   if (type === "record") throw unsupported(`a whole row in ${place}`, "Use to_json().");
-  if (type !== null) return values.map((value) => convert(context, value, type));
+  if (type !== null) {
+    const converted = values.map((value) => convert(context, value, type));
+    return areCitext(values)
+      ? converted.map((value) => ({ ...value, ignoresCase: true }))
+      : converted.map(caseSensitive);
+  }
   const types = [...new Set(values.map((value) => value.type))].filter((t) => t !== "unknown");
   const code = types.every(isJson) ? "42846" : "42804";
   throw new PgError(code, `${place} types ${types.map(shown).join(" and ")} cannot be matched`);
@@ -189,12 +194,17 @@ export function unified(context: Context, place: string, values: readonly Expr[]
 export function typeNamed(context: Context, name: TypeName): Type {
   const { names, arrayBounds = [] } = only(name, "names typmods typemod arrayBounds");
   const [given, suffix] = [builtInName(names), "[]".repeat(arrayBounds.length)];
-  const type = given === "citext" && suffix === "" ? "text" : given + suffix;
+  const type = (given === "citext" ? "text" : given) + suffix;
   if (!/^(void|oid|char|enum_|(bytea|bpchar)\[)/.test(type) && knownType(type)) return type;
   const own = context.rules.enums.find(({ sqlName }) => sqlName === given.replace(/^public\./, ""));
   if (own !== undefined && arrayBounds.length < 2) return own.name + suffix;
   throw unsupported(`type ${type}`);
 }
+
+/** Whether the common type of the values is `citext`, or an array of it. That of `citext` and `text` is `text`. */
+export const areCitext = (values: readonly Expr[]): boolean =>
+  values.some(({ ignoresCase }) => ignoresCase) &&
+  values.every(({ type, ignoresCase }) => ignoresCase === true || type === "unknown");
 
 /** A `citext` as `text`; any other value as it is. */
 export const caseSensitive = (value: Expr): Expr =>
@@ -202,12 +212,8 @@ export const caseSensitive = (value: Expr): Expr =>
 
 export function cast(context: Context, value: Expr, name: TypeName): Expr {
   const type = typeNamed(context, name);
-  if (type === "text" && builtInName(name.names) === "citext")
-    return {
-      sql: `(${convert(context, value, type).sql} COLLATE NOCASE)`,
-      type,
-      ignoresCase: true,
-    };
+  if (builtInName(name.names) === "citext")
+    return { sql: convert(context, value, type).sql, type, ignoresCase: true };
   if (levelOf(value.type, type) === never) {
     const pair = [value.type, type];
     if (

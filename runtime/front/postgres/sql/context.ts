@@ -175,9 +175,9 @@ export class Context {
 
   /** An expression whose result is one of `values`, which have the same type. */
   choice(values: readonly Expr[], print: (values: readonly Expr[]) => string): Expr {
-    const { type, scale } = values[0] as Expr;
+    const { type, scale, ignoresCase } = values[0] as Expr;
     if (!values.some((value) => value.exact ?? scaleOf(value)))
-      return { sql: print(values), type, scale };
+      return { sql: print(values), type, scale, ignoresCase };
     const sql = print(values.map((value) => this.exact(value)));
     return {
       ...this.numeric(

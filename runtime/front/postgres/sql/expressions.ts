@@ -86,7 +86,8 @@ const kinds: { readonly [K in Kind]?: readonly [string, (node: Fields<K>, scope:
           if (elementOf(value.type) !== null) throw unsupported("an array of several dimensions");
           return cast(scope.context, value, elementName);
         });
-        return arrayOf(values, element as Type);
+        const ignoresCase = builtInName(typeName.names) === "citext";
+        return { ...arrayOf(values, element as Type), ignoresCase };
       },
     ],
     JsonObjectConstructor: [
@@ -165,14 +166,15 @@ const kinds: { readonly [K in Kind]?: readonly [string, (node: Fields<K>, scope:
             `pg_numeric_extreme('${name}', ${all.map(({ sql }) => `coalesce(${sql}, '')`).join(", ")})`;
           return scope.context.choice(values, pick);
         }
-        if (keyOf(first, "order") !== first.sql || values.length > 20)
+        const { ignoresCase } = first;
+        if (keyOf({ ...first, ignoresCase: false }, "order") !== first.sql || values.length > 20)
           throw unsupported(`this form of ${name}`);
         // SQLite's min() and max() give NULL if any argument is NULL.
         const filled = values.map(({ sql, notNull }) =>
           notNull ? sql : `coalesce(${sql}, ${list(values)})`,
         );
-        const sql = `${name === "LEAST" ? "min" : "max"}(${filled.join(", ")})`;
-        return values.length === 1 ? first : { sql, type: first.type };
+        const sql = `${name === "LEAST" ? "min" : "max"}(${filled.join(ignoresCase ? " COLLATE NOCASE, " : ", ")})`;
+        return values.length === 1 ? first : { sql, type: first.type, ignoresCase };
       },
     ],
     A_ArrayExpr: [
@@ -188,12 +190,11 @@ const kinds: { readonly [K in Kind]?: readonly [string, (node: Fields<K>, scope:
       "arg indirection",
       ({ arg, indirection = [] }, scope) => {
         const array = scope.expr(arg);
-        const type = elementOf(array.type);
-        if (type === null || indirection.length !== 1)
+        if (elementOf(array.type) === null || indirection.length !== 1)
           throw unsupported("this subscript or field selection");
         const { uidx } = open(indirection[0], "A_Indices", "uidx");
         const index = argumentOf(scope.context, "a subscript", scope.expr(uidx), "int4").sql;
-        return elementValue(`iif(${index} > 0, ${flat(array)} ->> (${index} - 1), NULL)`, type);
+        return elementValue(`iif(${index} > 0, ${flat(array)} ->> (${index} - 1), NULL)`, array);
       },
     ],
     CollateClause: [

@@ -35,7 +35,6 @@ import {
   padded,
   storedColumn,
   times,
-  type Type,
 } from "./typed.ts";
 
 interface Source {
@@ -344,7 +343,11 @@ function join(scope: Scope, node: JoinExpr, before: Names): Source {
     }) as [RangeColumn, RangeColumn];
     const [x, y] = unified(context, "JOIN/USING", [a.value, b.value]) as [Expr, Expr];
     tests.push(compare(context, "=", a.value, b.value).sql);
-    const either = { sql: `coalesce(${x.sql}, ${y.sql})`, type: x.type };
+    const either = {
+      sql: `coalesce(${x.sql}, ${y.sql})`,
+      type: x.type,
+      ignoresCase: x.ignoresCase,
+    };
     return { ...a, value: kind === "FULL" ? either : kind === "RIGHT" ? y : x };
   });
   return {
@@ -416,8 +419,7 @@ function jsonElements(context: Context, name: string, args: readonly Expr[]): Ex
 }
 
 function unnest(arrays: readonly Expr[], alias: string): Generated {
-  const types = arrays.map(({ type }) => elementOf(type));
-  if (types.length === 0 || !types.every((type) => type !== null)) {
+  if (arrays.length === 0 || arrays.some(({ type }) => elementOf(type) === null)) {
     throw new PgError("42883", "unnest() takes arrays", {
       hint: "Add a cast, as in $1::bigint[].",
     });
@@ -425,7 +427,7 @@ function unnest(arrays: readonly Expr[], alias: string): Generated {
   if (arrays.length === 1) {
     return {
       sql: `json_each(${flat(arrays[0] as Expr)})`,
-      values: [elementValue(`${alias}.value`, types[0] as Type)],
+      values: [elementValue(`${alias}.value`, arrays[0] as Expr)],
     };
   }
   // Joining the arrays by position would take quadratic time.
@@ -435,7 +437,7 @@ function unnest(arrays: readonly Expr[], alias: string): Generated {
   if (isLateral) throw unsupported("unnest() of several arrays from other tables");
   return {
     sql: `(SELECT key, ${picks.join(", ")} FROM (${each.join(" UNION ALL ")}) GROUP BY key)`,
-    values: types.map((type, i) => elementValue(`${alias}.c${i}`, type)),
+    values: arrays.map((array, i) => elementValue(`${alias}.c${i}`, array)),
   };
 }
 

@@ -1,4 +1,5 @@
 /** Translates PostgreSQL's operators to SQLite's SQL, choosing each by the types of its operands. */
+import { equalityKey, keepsSpelling } from "../../../base/sqlite/pg-values/equality.ts";
 import { quoteText } from "../../../../core/sql/quoting.ts";
 import { enumOf, isEnum } from "../../../base/sqlite/pg-values/enums.ts";
 import { spellingsOf } from "../../../base/sqlite/pg-values/spellings.ts";
@@ -24,7 +25,7 @@ import {
   amongSpellings,
 } from "./typed.ts";
 import { implied, isRepeatable, within } from "./time-indexes.ts";
-import { citextLookup } from "./spellings/citext.ts";
+import { citextKey, citextLookup } from "./spellings/citext.ts";
 
 export const comparisons = new Set(["=", "<>", "<", "<=", ">", ">="]);
 
@@ -45,9 +46,10 @@ function notUnique(name: string): PgError {
 export function keyOf(value: Expr, use: "equality" | "order"): string {
   const { sql, type } = value;
   if (type === "bpchar") return withoutPadding(value);
-  if (use === "equality" && value.ignoresCase) return `pg_lower(${sql})`;
-  if (use === "equality" && elementOf(type) !== null && type !== "jsonb[]") return arrayKey(value);
-  if (/^(?!enum|json\[|interval|bpchar|timetz).*\]$/.test(type))
+  if (value.ignoresCase) return citextKey(value, use);
+  if (keepsSpelling(type)) return equalityKey(type, sql);
+  if (use === "equality" && elementOf(type) !== null) return arrayKey(value);
+  if (/^(?!enum|json\[|bpchar|timetz).*\]$/.test(type))
     return `pg_array_key(${value.stored ?? sql}, '${type}')`;
   if (use === "order" && type === "timetz") return `pg_timetz_key(${sql})`;
   if (use === "order" && type === "inet") return `pg_inet_key(${sql})`;
@@ -55,8 +57,6 @@ export function keyOf(value: Expr, use: "equality" | "order"): string {
     const ranks = enumOf(type).labels.map((label, i) => `WHEN ${quoteText(label)} THEN ${i}`);
     return `CASE ${sql} ${ranks.join(" ")} END`;
   }
-  if (type === "interval") return `pg_interval_us(${sql})`;
-  if (type === "jsonb") return `pg_jsonb_key(${sql})`;
   if (type === "json") {
     const what = use === "order" ? "ordering" : "equality";
     throw new PgError("42883", `could not identify an ${what} operator for type json`);
@@ -87,7 +87,7 @@ export function comparable(context: Context, name: string, values: readonly Expr
   const converted = values.map((value) =>
     isReady(value) ? value : convert(context, value, typeOf(value)),
   );
-  if (type === "text" && values.some(({ ignoresCase }) => ignoresCase))
+  if (/^text(\[\])?$/.test(type) && values.some(({ ignoresCase }) => ignoresCase))
     return converted.map((value) => ({ ...value, ignoresCase: true }));
   const columns = converted.map((one) => one.bare ?? one.unpadded ?? one.stored ?? one.sql);
   const tables = new Set(columns.map((sql) => /^("[^"]+")\.(?!value$)/.exec(sql)?.[1]));

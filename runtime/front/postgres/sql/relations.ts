@@ -1,4 +1,5 @@
 /** The node's tables and views as the translator of PostgreSQL's SQL sees them: their columns, types and constraints. */
+import { keepsSpelling } from "../../../base/sqlite/pg-values/equality.ts";
 import { foldCase, parseSchema } from "../../../../core/schema/parse-schema.ts";
 import { namedColumnsMark } from "../../../../core/schema/schema-text.ts";
 import { isWord, quoteName, quoteText } from "../../../../core/sql/quoting.ts";
@@ -41,7 +42,7 @@ export interface RelationColumn {
   /** The column has no declared type, so it may hold anything, and is read as text. */
   readonly untyped: boolean;
   readonly notNull: boolean;
-  /** The column is text with the collation NOCASE, which stands for `citext`. */
+  /** The column is text with the collation NOCASE, which stands for `citext`, or an array of such text. */
   readonly ignoresCase: boolean;
   readonly isKey: boolean;
   readonly isRowid: boolean;
@@ -281,7 +282,7 @@ export class Relations {
         modifier,
         untyped: columnType === "text" && !/CHAR|CLOB|TEXT/i.test(declared),
         notNull: !isView && (info.notnull === 1 || isRowid),
-        ignoresCase: columnType === "text" && this.#ignoresCase(name, info.name),
+        ignoresCase: /^text(\[\])?$/.test(columnType) && this.#ignoresCase(name, info.name),
         isKey: info.pk > 0,
         isRowid,
         sequence: serial?.sequence,
@@ -315,8 +316,7 @@ export class Relations {
         ["lower", "upper", "nocase"].some((word) => inIndexes.has(word)) ||
         columns.some(
           ({ name: column, type: its, ignoresCase }) =>
-            (ignoresCase || its === "jsonb" || its === "interval") &&
-            inIndexes.has(foldCase(column)),
+            (ignoresCase || keepsSpelling(its)) && inIndexes.has(foldCase(column)),
         ),
       sessionViews: this.#clocks.sessionViews(name),
       utcClock: this.#clocks.utcClock(name),

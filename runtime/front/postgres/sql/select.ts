@@ -2,7 +2,7 @@
 import type { CommonTableExpr, Node, SelectStmt, WithClause } from "libpg-query";
 import { PgError } from "../errors.ts";
 import { orderBy, sortKeys } from "./aggregates.ts";
-import { caseSensitive, argumentOf, settled, unified } from "./casts.ts";
+import { argumentOf, settled, unified } from "./casts.ts";
 import type { Context } from "./context.ts";
 import { condition } from "./expressions.ts";
 import { derived, fromClause, renamed } from "./from.ts";
@@ -109,7 +109,7 @@ function recursive(
     outputs(
       alias,
       start.columns,
-      first.map(({ sql, type }) => ({ sql, type })),
+      first.map(({ sql, type, ignoresCase }) => ({ sql, type, ignoresCase })),
     ));
   const step = scope.select(rarg);
   if (!step.simple) throw unsupported("this form of recursive query");
@@ -157,15 +157,9 @@ function matched(
   if (left.length !== right.columns.length) {
     throw new PgError("42601", `each ${name} query must have the same number of columns`);
   }
-  return right.columns.map(({ value }, i) => {
-    const pair = [left[i] as Expr, value];
-    // `citext` and `text` have the common type `text`.
-    const isText = pair.some(({ type, ignoresCase }) => type !== "unknown" && !ignoresCase);
-    const ignoresCase = !isText && pair.some((one) => one.ignoresCase);
-    return unified(context, name, pair).map((one) =>
-      ignoresCase ? { ...one, ignoresCase } : caseSensitive(one),
-    ) as [Expr, Expr];
-  });
+  return right.columns.map(
+    ({ value }, i) => unified(context, name, [left[i] as Expr, value]) as [Expr, Expr],
+  );
 }
 
 function setOperation(
@@ -221,7 +215,8 @@ function values(scope: Scope, statement: SelectStmt): Rows {
     columns: columns.map((column, i) => {
       const name = `column${i + 1}`;
       const notNull = column.every((value) => value.notNull);
-      return { name, value: { sql: `${alias}.${name}`, type: (column[0] as Expr).type, notNull } };
+      const { type, ignoresCase } = column[0] as Expr;
+      return { name, value: { sql: `${alias}.${name}`, type, notNull, ignoresCase } };
     }),
     print: (expressions) => `SELECT ${selectList(expressions)} FROM (VALUES ${text}) AS ${alias}`,
     simple: true,

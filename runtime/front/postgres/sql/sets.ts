@@ -26,12 +26,17 @@ import { citextLookup } from "./spellings/citext.ts";
 export function arrayOf(values: readonly Expr[], element: Type): Expr {
   if (element === "bytea" || elementOf(element) !== null)
     throw unsupported(`an array of ${shown(element)}`);
-  return { sql: `json_array(${list(values)})`, type: `${element}[]` };
+  return {
+    sql: `json_array(${list(values)})`,
+    type: `${element}[]`,
+    ignoresCase: values[0]?.ignoresCase,
+  };
 }
 
 /** An element that was read from an array's JSON, where a whole float looks like an integer. */
-export function elementValue(sql: string, type: Type): Expr {
-  return { sql: type.startsWith("float") ? `CAST(${sql} AS REAL)` : sql, type };
+export function elementValue(sql: string, array: Expr): Expr {
+  const [type, { ignoresCase }] = [elementOf(array.type) as Type, array];
+  return { sql: type.startsWith("float") ? `CAST(${sql} AS REAL)` : sql, type, ignoresCase };
 }
 
 export function refuseRepeating({ sql }: Expr): void {
@@ -181,13 +186,13 @@ export function overArray(
   if (/^(bytea|record)$|\]$/.test(element))
     throw unsupported(`ANY or ALL on type ${shown(element)}`);
   const array = right.type === "unknown" ? convert(context, right, `${element}[]`) : right;
-  const type = elementOf(array.type);
-  if (type === null) throw new PgError("42809", "op ANY/ALL (array) requires array on right side");
+  if (elementOf(array.type) === null)
+    throw new PgError("42809", "op ANY/ALL (array) requires array on right side");
   const alias = context.alias();
   // A NULL array gives NULL, as an array of one NULL does.
   const from = `FROM json_each(coalesce(${flat(array)}, '[null]')) AS ${alias}`;
   return quantified(scope, name, all, [left], isConstant, {
-    columns: [{ name: "", value: elementValue(`${alias}.value`, type) }],
+    columns: [{ name: "", value: elementValue(`${alias}.value`, array) }],
     print: (values) => `SELECT ${values.join()} AS c0 ${from}`,
     simple: true,
   });
@@ -229,8 +234,8 @@ function quantified(
   if (/\b(count|sum|avg|min|max)\(/.test(list(left))) {
     throw unsupported(`an aggregate before ${name} ANY or ALL`, "Compute it in a subquery.");
   }
-  const [alias, { sql, type }] = [context.alias(), right[0] as Expr];
-  const test = binary(context, name, left[0] as Expr, { sql: `${alias}.c0`, type });
+  const [alias, { sql, type, ignoresCase }] = [context.alias(), right[0] as Expr];
+  const test = binary(context, name, left[0] as Expr, { sql: `${alias}.c0`, type, ignoresCase });
   if (test.type !== "bool")
     throw new PgError("42809", "op ANY/ALL requires operator to yield boolean");
   // Three-valued logic: with NULL as 0.5, between false and true, ALL is the minimum and ANY is the maximum.
@@ -262,7 +267,10 @@ export function subquery(
   if (values.length !== 1) throw new PgError("42601", "subquery must return only one column");
   const { type } = values[0] as Expr;
   if (kind === "ARRAY_SUBLINK") {
-    return { ...arrayOf([], type), sql: `(SELECT json_group_array(c0) FROM (${print(values)}))` };
+    return {
+      ...arrayOf(values, type),
+      sql: `(SELECT json_group_array(c0) FROM (${print(values)}))`,
+    };
   }
   if (kind !== "EXPR_SUBLINK") throw unsupportedSyntax(kind ?? "SubLink");
   const { name } = rows.columns[0] as Named;

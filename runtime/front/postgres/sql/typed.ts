@@ -21,7 +21,7 @@ export interface Expr {
   readonly sql: string;
   readonly type: Type;
   readonly notNull?: boolean;
-  /** The value is a `citext`: a column with the collation NOCASE. */
+  /** The value is a `citext`, or an array of them. A column of these types has the collation NOCASE. */
   readonly ignoresCase?: boolean | undefined;
   /** Present if the value is known before SQLite runs the statement. */
   readonly known?: Getter;

@@ -11,13 +11,21 @@ import { foldCase } from "../../../../../core/schema/parse-schema.ts";
 import type { Folding } from "../../../../base/sqlite/pg-values/letter-case.ts";
 import type { Relation, RelationColumn } from "../relations.ts";
 
+/** SQL whose values are equal, or ordered, as those of a `citext` or an array of them are. */
+export function citextKey({ sql, type }: Expr, use: "equality" | "order"): string {
+  if (type.endsWith("[]")) return `pg_array_key(${sql}, 'citext[]')`;
+  if (use === "equality") return `pg_lower(${sql})`;
+  // Only a table's column is sure to have the collation. COLLATE would also apply to the expressions around this one.
+  return /^"[^"]+"\."[^"]+"$/.test(sql) ? sql : `lower(${sql})`;
+}
+
 /**
  * A further condition with which SQLite finds the rows by the column's index. It is true or NULL wherever the folded
  * comparison is.
  * @param values a query for what the column is compared with
  */
-export function citextLookup({ sql, indexed, ignoresCase }: Expr, values: string): string[] {
-  if (!ignoresCase || indexed === undefined || !isRepeatable(values)) return [];
+export function citextLookup({ sql, type, indexed, ignoresCase }: Expr, values: string): string[] {
+  if (!ignoresCase || type !== "text" || indexed === undefined || !isRepeatable(values)) return [];
   const from = `${indexed.table} AS "#found"`;
   const term = `"#found".${indexed.name}`;
   const stored = sameInAnyCase({ from, term, folding: "lower", conditions: [] }, values);

@@ -1,4 +1,5 @@
 /** Removes duplicates for DISTINCT and set operations. SQLite compares values as text, whereas equal values may be spelled differently. */
+import { keepsSpelling } from "../../../../base/sqlite/pg-values/equality.ts";
 import { keyOf } from "../operators.ts";
 import { unsupported } from "../tree.ts";
 import { type Expr, shown } from "../typed.ts";
@@ -12,7 +13,7 @@ export function distinctKey(value: Expr): string {
 
 /** Equal values of these types can differ as text: `1 day` and `24:00:00`, `[1]` and `[1.0]`, or `É` and `é` in `citext`. */
 export const hasSpellings = ({ type, ignoresCase }: Expr): boolean =>
-  type === "interval" || type.startsWith("jsonb") || ignoresCase === true;
+  keepsSpelling(type) || ignoresCase === true;
 
 /** The key for DISTINCT or a set operation. Equal values with different spellings survive it, and are merged by grouping. */
 export const roughKey = (value: Expr): string =>

@@ -9,6 +9,7 @@ import type { Context } from "../context.ts";
 import { columnNamed, type Relation, type RelationColumn } from "../relations.ts";
 import { isVolatile } from "../typed.ts";
 import { sameInAnyCase } from "../../../../base/sqlite/text/case-folding.ts";
+import { equalityKey, keepsSpelling } from "../../../../base/sqlite/pg-values/equality.ts";
 import { equalDocuments } from "../../../../base/sqlite/pg-values/jsonb-spellings.ts";
 import { foldedKeysOf } from "./citext.ts";
 
@@ -18,9 +19,8 @@ type Written = (column: RelationColumn) => string | undefined;
 
 const hasSpellings = ({ type }: RelationColumn): boolean =>
   /^(date|time(stamp)?(tz)?|uuid|interval|bpchar|inet|jsonb)$|\]$/.test(type);
-/** PostgreSQL itself stores equal values of these types in different forms. */
-const keepsSpelling = ({ type }: RelationColumn): boolean =>
-  type === "interval" || type === "jsonb";
+/** These have too many spellings to look each up. */
+const isScanned = ({ type }: RelationColumn): boolean => keepsSpelling(type) && type !== "jsonb";
 const of = (table: string, { name }: RelationColumn): string => `${table}.${quoteName(name)}`;
 const [found, newRows, newRow] = ['"#found"', '"#rows"', '"#row"'];
 
@@ -38,14 +38,13 @@ function keysWith(
   );
 }
 
-/** FROM and WHERE for the rows with this key. Intervals have too many spellings to look each up. */
+/** FROM and WHERE for the rows with this key. */
 function rowsWith(table: string, key: Key, written: Written): string {
   const source = `${table} AS ${found}`;
   const [lists, tests, shortcuts]: [string[], string[], string[]] = [[], [], []];
   for (const [i, column] of key.entries()) {
     const [stored, value] = [of(found, column), written(column)];
-    if (column.type === "interval")
-      tests.push(`pg_interval_us(${stored}) = pg_interval_us(${value})`);
+    if (isScanned(column)) tests.push(`${meaning(column, stored)} = ${meaning(column, value)}`);
     else if (!hasSpellings(column)) tests.push(`${stored} = ${value}`);
     else {
       // Tests the earlier columns first. Otherwise every combination of the columns' spellings would be tried.
@@ -84,10 +83,8 @@ function inParents(
 }
 
 /** SQL whose values are equal if the column's are. */
-function meaning({ type }: RelationColumn, sql: string | undefined): string | undefined {
-  if (type === "interval") return `pg_interval_us(${sql})`;
-  if (type === "jsonb") return `pg_jsonb_key(${sql})`;
-  return type === "bpchar" ? `rtrim(${sql})` : sql;
+function meaning({ type }: RelationColumn, sql = "NULL"): string {
+  return type === "bpchar" ? `rtrim(${sql})` : equalityKey(type, sql);
 }
 
 const valueIn = (column: RelationColumn, rows: string): string =>
@@ -103,7 +100,7 @@ function inKey(
 ): string[] {
   const stored = valueIn(column, rowsWith(table, key, written));
   // Only these can be spelled in two ways within the statement.
-  if (!keepsSpelling(column) && !column.modifier?.keepsPadding) return [stored];
+  if (!keepsSpelling(column.type) && !column.modifier?.keepsPadding) return [stored];
   const given = key.filter((one) => columns.includes(one));
   const meanings = (row: string, some: Key = given): string =>
     some.map((one) => meaning(one, of(row, one))).join(", ");
@@ -116,7 +113,7 @@ function inKey(
     `${rows} GROUP BY ${meanings(found)} HAVING count(DISTINCT ${of(found, column)}) > 1`,
     valueIn(column, `${rows} WHERE (${meanings(found)}) = (${meanings(newRow)})`),
   );
-  if (column.type !== "interval") return [stored, own];
+  if (!isScanned(column)) return [stored, own];
   const where = (tests: readonly string[]): string =>
     `FROM ${table} AS ${found} WHERE ${["1", ...tests].join(" AND ")}`;
   const plain = given.filter((one) => !hasSpellings(one));
@@ -178,7 +175,7 @@ export function aroundInserted(
     // The client sees how these are spelled, so DO UPDATE must get what it has sent. A trigger checks the updated row.
     if (
       searches.length > 0 &&
-      keepsSpelling(column) &&
+      keepsSpelling(column.type) &&
       arbiter.length > 0 &&
       !arbiter.includes(column)
     )
