@@ -356,6 +356,42 @@ test.each([
   expect(isAccepted).toBe(true);
 });
 
+test.each([
+  ["interval", "1 day", "24 hours", "2 days", "48 hours"],
+  ["jsonb", "[1]", "[1.0]", "2.00", "2"],
+  ["interval[]", "{1 day}", "{24 hours}", "{2 days}", "{48 hours}"],
+  ["jsonb[]", "{1}", "{1.0}", "{2.00}", "{2}"],
+])("DO UPDATE gets a conflicting %s as it was sent", async (type, a, equalA, b, equalB) => {
+  for (const key of ["x", "team, x"]) {
+    const definition = `CREATE TABLE t (id serial PRIMARY KEY, team int DEFAULT 1, x ${type}, seen text, UNIQUE (${key}));
+      INSERT INTO t (x) VALUES ('${a}'), ('${b}')`;
+    const update = `ON CONFLICT (${key}) DO UPDATE SET`;
+    const statements = [
+      `INSERT INTO t (x) VALUES ('${equalA}') ${update} seen = excluded.x::text`,
+      `INSERT INTO t (team, x) VALUES (1, '${equalA}'), (1, '${b}'), (2, NULL) ${update} x = excluded.x RETURNING x::text`,
+      `WITH w (x) AS (VALUES ('${a}'::${type}), ('${equalB}')) INSERT INTO t (team, x) SELECT 1, x FROM w ${update} x = excluded.x`,
+      `INSERT INTO t (x) VALUES ('${a}'), ('${b}') ${update} seen = 'other' WHERE excluded.x::text <> t.x::text`,
+      `INSERT INTO t (x) VALUES ('${a}'), ('${equalA}') ${update} x = excluded.x`,
+    ].flatMap((sql) => [sql, "SELECT team, x::text, seen FROM t ORDER BY id"]);
+    expect(await expectSame(definition, statements)).toBe(true);
+  }
+});
+
+test.each([
+  ["int DEFAULT 1", "error 21000"],
+  ["int", "2"],
+  ["serial", "2"],
+  ["uuid DEFAULT gen_random_uuid()", "2"],
+])("an upsert that omits the key's column of %s gives %s for equal rows", async (type, result) => {
+  const definition = `CREATE TABLE t (id int PRIMARY KEY, team ${type}, x int, n int, UNIQUE (team, x))`;
+  expect(await expectSame(definition, [])).toBe(true);
+  for (const guard of ["", "WHERE excluded.id > 0"]) {
+    const sql = `DELETE FROM t; INSERT INTO t (id, x) VALUES (1, 7), (2, 7)
+      ON CONFLICT (team, x) DO UPDATE SET n = 1 ${guard}; SELECT count(*) FROM t`;
+    expect([await ours(sql), await theirs(sql)]).toEqual([result, result]);
+  }
+});
+
 test("an array of text can become one of citext, and go back", async () => {
   const search = "SELECT id FROM t WHERE 'éMILE' = ANY (x) AND x @> '{ÉMILE}'";
   const definition = `CREATE TABLE t (id int PRIMARY KEY, x text[]); INSERT INTO t VALUES (1, '{Émile}')`;

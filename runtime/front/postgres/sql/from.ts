@@ -137,13 +137,19 @@ export function relationOf(context: Context, name: RangeVar, right: Right): Rela
   throw new PgError("42P01", `relation "${schemaname}.${relname}" does not exist`);
 }
 
-export function columnsOf(relation: Relation, alias: string): RangeColumn[] {
+/** @param computed the SQL of the columns that are not read from the row itself */
+export function columnsOf(
+  relation: Relation,
+  alias: string,
+  computed?: ReadonlyMap<RelationColumn, string>,
+): RangeColumn[] {
   return relation.columns.map((column) => {
     const { name, isIndexed } = column;
-    const indexed = isIndexed
-      ? { table: quoteName(relation.name), name: quoteName(name) }
-      : undefined;
-    const sql = `${alias}.${quoteName(name)}`;
+    const indexed =
+      isIndexed && !computed?.has(column)
+        ? { table: quoteName(relation.name), name: quoteName(name) }
+        : undefined;
+    const sql = computed?.get(column) ?? `${alias}.${quoteName(name)}`;
     // Sorting by the stored form is safe only if no value occurs in two spellings, which would not compare as equal.
     const sortsAsStored =
       column.type === "bool"

@@ -26,7 +26,7 @@ import { select, valuesLists, withClause } from "./select.ts";
 import { targetsOf } from "./targets.ts";
 import { as, builtInName, only, open, strings, unsupported } from "./tree.ts";
 import type { Named } from "./typed.ts";
-import { aroundInserted, respelled } from "./spellings/unique-keys.ts";
+import { aroundInserted, respelled, sentRows, sentValues } from "./spellings/unique-keys.ts";
 import { resetFunction } from "../../../base/sqlite/text/counter-reset.ts";
 import { unicodeCaseMark } from "../../../base/sqlite/text/case-folding.ts";
 import { defaultFor, refuseUtcClock } from "./session-time/fill-in.ts";
@@ -152,7 +152,7 @@ const where = (scope: Scope, node: Node | undefined): string =>
 export function insert(statement: InsertStmt, outer: Scope): Write {
   only(statement, "relation cols selectStmt onConflictClause returningClause withClause override");
   if (statement.override === "OVERRIDING_USER_VALUE") throw unsupported("OVERRIDING USER VALUE");
-  const prefix = withClause(outer, statement.withClause);
+  let prefix = withClause(outer, statement.withClause);
   const target = new Target(outer, statement.relation);
   outer.context.returns = statement.returningClause !== undefined;
   outer.context.overrides = statement.override === "OVERRIDING_SYSTEM_VALUE";
@@ -206,7 +206,13 @@ export function insert(statement: InsertStmt, outer: Scope): Write {
   columns = [...columns, ...leftToConvert(relation, columns)];
   const list = columns.map(({ name }) => quoteName(name)).join(", ");
   const { onConflictClause: clause } = statement;
-  const { sql: conflict = "", update: upsert } = clause ? onConflict(target, clause) : {};
+  const { sql: conflict = "", update: upsert } = clause ? onConflict(target, clause, columns) : {};
+  if (conflict.includes(sentRows)) {
+    // DO UPDATE sees only the common tables of the whole statement.
+    const sent = `${sentRows} (${list}) AS MATERIALIZED (${source}) `;
+    prefix = prefix === "" ? `WITH ${sent}` : `${prefix}, ${sent}`;
+    source = `SELECT * FROM ${sentRows} WHERE 1`;
+  }
   const onlyCompared = columns.filter(
     ({ name }) => conflict !== "" && !conflict.includes(`excluded.${quoteName(name)}`),
   );
@@ -250,29 +256,33 @@ function oncePerKey(
 ): string {
   const { key, predicate, guard } = upsert;
   const names = columns.map(({ name }) => quoteName(name));
-  if (!key.every((part) => names.some((name) => part.includes(name)))) return source;
+  const omittedIn = (sql: string): RelationColumn[] =>
+    relation.columns.filter((one) => !columns.includes(one) && sql.includes(quoteName(one.name)));
+  // A check must not take a number from a sequence.
+  const defaultOf = (one: RelationColumn): string => (one.sequence ? "NULL" : one.default);
+  if (omittedIn(key.join()).some((one) => defaultOf(one) === "NULL")) return source;
+  const defaults = omittedIn(key.join() + predicate + guard).map(
+    (one) => `${defaultOf(one)} AS ${quoteName(one.name)}`,
+  );
+  const rows = `(SELECT ${["*", ...defaults].join(", ")} FROM "#upserted")`;
   const error = "pg_fail('21000', 'ON CONFLICT DO UPDATE command cannot affect row a second time')";
   const hasKey = `${key.join(" IS NOT NULL AND ")} IS NOT NULL`;
   const twice =
     predicate + guard === ""
-      ? `"#upserted" WHERE ${hasKey} GROUP BY ${key.join(", ")} HAVING count(*) > 1`
-      : writtenBeforeAnother(relation, columns, hasKey, upsert);
+      ? `${rows} WHERE ${hasKey} GROUP BY ${key.join(", ")} HAVING count(*) > 1`
+      : writtenBeforeAnother(relation, rows, hasKey, upsert);
   return `WITH "#upserted" (${names.join(", ")}) AS MATERIALIZED (${source}) SELECT * FROM "#upserted" WHERE (SELECT ${error} FROM ${twice}) IS NULL`;
 }
 
 /** A FROM clause for the rows that are inserted or pass the guard, and whose key comes again in a later row. */
 function writtenBeforeAnother(
   relation: Relation,
-  columns: readonly RelationColumn[],
+  upserted: string,
   hasKey: string,
   { key, predicate, guard }: Upsert,
 ): string {
   const table = quoteName(relation.name);
-  // A check must not take a number from a sequence.
-  const defaults = relation.columns
-    .filter((one) => !columns.includes(one) && (predicate + guard).includes(quoteName(one.name)))
-    .map((one) => `${one.sequence ? "NULL" : one.default} AS ${quoteName(one.name)}`);
-  const numbered = `SELECT ${["*", ...defaults].join(", ")}, row_number() OVER () AS "#n" FROM "#upserted"`;
+  const numbered = `SELECT *, row_number() OVER () AS "#n" FROM ${upserted}`;
   const isIndexed = `(${predicate || "1"})`;
   const keys = key.map((part, i) => `${part} AS "#key${i}"`).join(", ");
   const last = `max("#n") OVER (PARTITION BY ${key.join(", ")}) AS "#last"`;
@@ -296,7 +306,11 @@ function conflictKey(relation: Relation, { indexElems, conname = "" }: InferClau
   return found.columns.map((name) => quoteName(name as string));
 }
 
-function onConflict(target: Target, clause: OnConflictClause): { sql?: string; update?: Upsert } {
+function onConflict(
+  target: Target,
+  clause: OnConflictClause,
+  given: readonly RelationColumn[],
+): { sql?: string; update?: Upsert } {
   const { action, infer, targetList, whereClause } = only(
     clause,
     "action infer targetList whereClause",
@@ -312,9 +326,10 @@ function onConflict(target: Target, clause: OnConflictClause): { sql?: string; u
       "ON CONFLICT DO UPDATE requires inference specification or constraint name",
     );
   }
+  const sent = sentValues(given.filter(({ name }) => key.includes(quoteName(name))));
   const scope = target.scope("UPDATE", {
     name: "excluded",
-    columns: columnsOf(relation, "excluded"),
+    columns: columnsOf(relation, "excluded", sent),
     witness: null,
   });
   const inserted = [...scope.context.assigned];

@@ -195,6 +195,34 @@ export function aroundInserted(
   ];
 }
 
+/** The name under which an upsert keeps its rows as the client sent them. */
+export const sentRows = '"#sent"';
+
+/**
+ * SQL for what the client sent, for each column of the conflicting key whose spelling it can see. SQLite's `excluded` has the
+ * stored row's spelling, since there would be no conflict otherwise.
+ */
+export function sentValues(key: Key): Map<RelationColumn, string> {
+  // The quotes keep these comparisons from counting as uses of `excluded` (`onlyCompared`).
+  const excluded = '"excluded"';
+  const rows = `FROM ${sentRows} AS ${found}`;
+  const parts = (row: string, exact?: RelationColumn): string =>
+    key
+      .map((one) => {
+        const sql = of(row, one);
+        if (one === exact) return sql;
+        return one.ignoresCase && one.type === "text" ? `pg_lower(${sql})` : meaning(one, sql);
+      })
+      .join(", ");
+  const sent = (column: RelationColumn): string => {
+    // SQLite computes the list of an IN once, so only a value that has another spelling costs a scan.
+    const isAsSent = `(${parts(excluded, column)}) IN (SELECT ${parts(found, column)} ${rows})`;
+    const equal = valueIn(column, `${rows} WHERE (${parts(found)}) = (${parts(excluded)})`);
+    return `coalesce(iif(${isAsSent}, NULL, ${equal}), ${of(excluded, column)})`;
+  };
+  return new Map(key.filter(({ type }) => keepsSpelling(type)).map((one) => [one, sent(one)]));
+}
+
 /** The values for UPDATE to assign to these columns. A row may change its own spelling, except in a key that others may refer to. */
 export function respelled(
   context: Context,
