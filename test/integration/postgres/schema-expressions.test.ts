@@ -361,6 +361,8 @@ test.each([
   ["jsonb", "[1]", "[1.0]", "2.00", "2"],
   ["interval[]", "{1 day}", "{24 hours}", "{2 days}", "{48 hours}"],
   ["jsonb[]", "{1}", "{1.0}", "{2.00}", "{2}"],
+  ["citext", "Émile", "éMILE", "b", "B"],
+  ["citext[]", "{a}", "{A}", "{B}", "{b}"],
 ])("DO UPDATE gets a conflicting %s as it was sent", async (type, a, equalA, b, equalB) => {
   for (const key of ["x", "team, x"]) {
     const definition = `CREATE TABLE t (id serial PRIMARY KEY, team int DEFAULT 1, x ${type}, seen text, UNIQUE (${key}));
@@ -372,6 +374,11 @@ test.each([
       `WITH w (x) AS (VALUES ('${a}'::${type}), ('${equalB}')) INSERT INTO t (team, x) SELECT 1, x FROM w ${update} x = excluded.x`,
       `INSERT INTO t (x) VALUES ('${a}'), ('${b}') ${update} seen = 'other' WHERE excluded.x::text <> t.x::text`,
       `INSERT INTO t (x) VALUES ('${a}'), ('${equalA}') ${update} x = excluded.x`,
+      `INSERT INTO t (x, seen) VALUES ('${b}', 'no'), ('${equalB}', 'yes') ${update} x = excluded.x WHERE excluded.seen = 'yes'`,
+      `DELETE FROM t; INSERT INTO t (x) VALUES ('${a}'), ('${equalA}') ${update} seen = 'twice'`,
+      `ALTER TABLE t ALTER x SET DEFAULT '${equalA}'; INSERT INTO t (x) VALUES ('${a}')`,
+      "INSERT INTO t (seen) VALUES ('by default')",
+      `INSERT INTO t (seen) SELECT 'by default' ${update} x = excluded.x, seen = excluded.seen`,
     ].flatMap((sql) => [sql, "SELECT team, x::text, seen FROM t ORDER BY id"]);
     expect(await expectSame(definition, statements)).toBe(true);
   }
@@ -390,6 +397,18 @@ test.each([
       ON CONFLICT (team, x) DO UPDATE SET n = 1 ${guard}; SELECT count(*) FROM t`;
     expect([await ours(sql), await theirs(sql)]).toEqual([result, result]);
   }
+});
+
+test("strpos, replace and split_part of a citext ignore case", async () => {
+  const calls = ["'é'", "'É'::citext", "'é'::text", "''", "'.'", "NULL"].flatMap((part) => [
+    `strpos(x, ${part})`,
+    `replace(x, ${part}, '$&')`,
+    ...[2, 9].map((n) => `quote_literal(split_part(x, ${part}, ${n}))`),
+  ]);
+  const definition = `CREATE TABLE t (id int PRIMARY KEY, x citext); INSERT INTO t VALUES (1, 'aÉbéc')`;
+  const queries = calls.map((call) => `SELECT ${call} FROM t`);
+  expect(await expectSame(definition, queries)).toBe(true);
+  expect(await ours("CREATE VIEW v AS SELECT strpos(x, 'é') FROM t")).toBe(refused);
 });
 
 test("an array of text can become one of citext, and go back", async () => {

@@ -15,7 +15,8 @@ const loopHead =
 const slowUnlessConstant = new Map([
   ...["like", "glob", "printf", "format"].map((name) => [name, 0b1] as const),
   ...["instr", "json_patch", "jsonb_patch"].map((name) => [name, 0b10] as const),
-  ["replace", 0b110],
+  ["pg_citext_part", 0b10],
+  ...["replace", "pg_citext_replace"].map((name) => [name, 0b110] as const),
   ...["zeroblob", "json_pretty", "pg_repeat", "pg_lpad", "pg_rpad"].map(
     (name) => [name, ~0] as const,
   ),

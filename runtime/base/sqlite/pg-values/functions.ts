@@ -36,7 +36,9 @@ import {
   left,
   pad,
   repeat,
+  replaceInAnyCase,
   right,
+  splitInAnyCase,
   splitPart,
   substring,
 } from "./strings.ts";
@@ -191,6 +193,8 @@ const strict = {
   pg_left: (s, count) => left(text(s), int(count)),
   pg_right: (s, count) => right(text(s), int(count)),
   pg_split_part: (s, separator, n) => splitPart(text(s), text(separator), int(n)),
+  pg_citext_part: (s, separator, n) => splitInAnyCase(text(s), text(separator))[int(n) - 1] ?? null,
+  pg_citext_replace: (s, from, to) => replaceInAnyCase(text(s), text(from), text(to)),
   pg_lpad: (s, length, fill) => pad(text(s), int(length), text(fill), "left"),
   pg_rpad: (s, length, fill) => pad(text(s), int(length), text(fill), "right"),
   pg_reverse: (s) => Array.from(text(s)).reverse().join(""),

@@ -44,6 +44,15 @@ export function splitPart(text: string, separator: string, n: number): string {
   return (separator === "" ? [text] : text.split(separator)).at(n > 0 ? n - 1 : n) ?? "";
 }
 
+/** The parts between the separators, in any case. As in the extension `citext`, an empty separator gives the characters. */
+export const splitInAnyCase = (text: string, separator: string): string[] =>
+  text.split(new RegExp(RegExp.escape(separator), "iu"));
+
+export function replaceInAnyCase(text: string, from: string, to: string): string {
+  const parts = splitInAnyCase(text, from);
+  return join(from === "" ? ["", ...parts, ""] : parts, to);
+}
+
 export function repeat(text: string, count: number): string {
   if (text.length * count > maxLength) throw new PgError("54000", "requested length too large");
   return text.repeat(Math.max(count, 0));

@@ -457,6 +457,8 @@ function call(scope: Scope, node: Pg.FuncCall): Term {
   // SQLite's `lower` and `upper` handle only ASCII. The mark makes the store compare the other letters in a unique index.
   if (/^(?:lower|upper)\(text\)/.test(signature) && scope.place === "index")
     return { sql: `${name}(${unicodeCaseMark} ${first.sql})`, family: "text" };
+  if (/^(?:strpos|replace)$/.test(name) && terms.some(({ ignoresCase }) => ignoresCase))
+    refuse(`${name}() of a citext`);
   if (signature === "abs(int)" && (first.bits ?? 64) < 64)
     return integer(`abs(${first.sql})`, first.bits);
   if (signature === "cardinality(array)") return { sql: cardinality(first.sql), family: "int" };

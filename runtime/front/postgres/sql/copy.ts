@@ -7,7 +7,7 @@ import { encodingName } from "../wire/encodings.ts";
 import type { Context } from "./context.ts";
 import { relationOf } from "./from.ts";
 import { timeAt } from "./functions.ts";
-import { leftToConvert, type RelationColumn } from "./relations.ts";
+import type { RelationColumn } from "./relations.ts";
 import type { CopyIn, CopyOptions } from "./statement.ts";
 import { as, constantText, only, open, strings, unsupported } from "./tree.ts";
 import { pgType } from "./typed.ts";
@@ -20,7 +20,7 @@ import {
   writable,
   nullsMarkFor,
 } from "./writes.ts";
-import { aroundInserted } from "./spellings/unique-keys.ts";
+import { aroundInserted, leftToFill } from "./spellings/unique-keys.ts";
 
 export function copyOptions(statement: CopyStmt): CopyOptions {
   if (statement.filename !== undefined) {
@@ -73,7 +73,7 @@ export function copyIn(context: Context, statement: CopyStmt): CopyIn {
     : impliedColumns(relation).filter(({ generated }) => !generated);
   columns.forEach(refuseGenerated);
   refuseUtcClock(context, relation);
-  const defaults = leftToConvert(relation, columns);
+  const defaults = leftToFill(relation, columns);
   const [before, after] = aroundInserted(context, relation, [...columns, ...defaults]);
   return {
     kind: "copyIn",

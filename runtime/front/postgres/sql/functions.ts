@@ -3,7 +3,15 @@ import type { FuncCall, SQLValueFunction } from "libpg-query";
 import type { Value } from "../../../../core/crdt/value.ts";
 import { PgError } from "../errors.ts";
 import { metered, types } from "../types/types.ts";
-import { applyBest, convert, isImplicit, limited, type Overload, overload } from "./casts.ts";
+import {
+  applyBest,
+  areCitext,
+  convert,
+  isImplicit,
+  limited,
+  type Overload,
+  overload,
+} from "./casts.ts";
 import { arrayFunction, flat } from "./arrays.ts";
 import type { Context } from "./context.ts";
 import { buildArray, buildObject, jsonResult, toJson } from "./json.ts";
@@ -104,6 +112,13 @@ const now = ofSession(": timestamptz", ({ transactionMs }) => timeAt(transaction
 const user = ofSession(": name", (session) => session.user);
 const database = ofSession(": name", (session) => session.database);
 const schema = overload(": name", "'public'");
+
+/** The extension `citext` has its own forms of these, which apply unless an argument is `text`. */
+const ofCitext: Readonly<Record<string, readonly Overload[]>> = {
+  strpos: [overload("text text: int4", "instr(pg_lower($1), pg_lower($2))")],
+  replace: [overload("text text text: text", ["pg_citext_replace"])],
+  split_part: [overload("text text int4: text", ["pg_citext_part"])],
+};
 
 const table: Readonly<Record<string, readonly Overload[]>> = {
   abs: [
@@ -311,7 +326,12 @@ export function scalarFunction(
   if (name === "to_char" && !times.includes(args[0]?.type ?? "")) {
     throw unsupported("to_char() of anything but a date or timestamp", "Format it in the client.");
   }
-  const result = applyBest(context, table[name] ?? [], args);
+  const ignoresCase = areCitext(args.filter(({ type }) => !numbers.includes(type)));
+  const result = applyBest(
+    context,
+    (ignoresCase ? ofCitext[name] : null) ?? table[name] ?? [],
+    args,
+  );
   const takesTurn =
     changesSession(name) || (name === "current_setting" && context.evaluatedOnce.size > 0);
   if (result !== null) return takesTurn ? inTurn(context, result) : result;

@@ -335,13 +335,6 @@ function defaultOf(text: string | null): string {
   return name === null ? `(${text}\n)` : `'${name[1] ?? name[2]}'`;
 }
 
-/** The columns that an INSERT into `given` must also fill. */
-export const leftToConvert = (
-  relation: Relation,
-  given: readonly RelationColumn[],
-): RelationColumn[] =>
-  relation.columns.filter((column) => column.convertsDefault && !given.includes(column));
-
 export function columnNamed(relation: Relation, name: string): RelationColumn {
   const column = relation.columns.find((one) => foldCase(one.name) === foldCase(name));
   if (column !== undefined) return column;

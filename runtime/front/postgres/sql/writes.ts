@@ -20,13 +20,14 @@ import { condition } from "./expressions.ts";
 import { columnsOf, fromClause, relationOf } from "./from.ts";
 import { type Assignments, JoinedRows, setList } from "./joined-rows.ts";
 import { chosenRows } from "./locking.ts";
-import { columnNamed, leftToConvert, type Relation, type RelationColumn } from "./relations.ts";
+import { columnNamed, type Relation, type RelationColumn } from "./relations.ts";
 import type { Range, Scope } from "./scope.ts";
 import { select, valuesLists, withClause } from "./select.ts";
 import { targetsOf } from "./targets.ts";
 import { as, builtInName, only, open, strings, unsupported } from "./tree.ts";
 import type { Named } from "./typed.ts";
-import { aroundInserted, respelled, sentRows, sentValues } from "./spellings/unique-keys.ts";
+import { aroundInserted, leftToFill, respelled, UpsertedRows } from "./spellings/unique-keys.ts";
+import { citextKey } from "./spellings/citext.ts";
 import { resetFunction } from "../../../base/sqlite/text/counter-reset.ts";
 import { unicodeCaseMark } from "../../../base/sqlite/text/case-folding.ts";
 import { defaultFor, refuseUtcClock } from "./session-time/fill-in.ts";
@@ -183,7 +184,7 @@ export function insert(statement: InsertStmt, outer: Scope): Write {
     const scope = Object.assign(outer.inner(), { clause: "VALUES" });
     const print = (row: Node[]): string =>
       used.map((i) => stored(scope, all[i] as RelationColumn, row[i])).join(", ");
-    const left = leftToConvert(relation, columns);
+    const left = leftToFill(relation, columns);
     const rest = left.map((column) => `, ${defaultFor(outer.context, column)}`).join("");
     const values = (more: string): string =>
       `VALUES ${rows.map((row) => `(${print(row) || defaultFor(outer.context, any)}${more})`).join(", ")}`;
@@ -200,26 +201,22 @@ export function insert(statement: InsertStmt, outer: Scope): Write {
       (column, i) => assigned(outer.context, (rows.columns[i] as Named).value, column).sql,
     );
     // Without WHERE, SQLite would read ON CONFLICT as a join's ON.
-    source = `SELECT ${["*", ...leftToConvert(relation, columns).map((one) => defaultFor(outer.context, one))].join(", ")} FROM (${rows.print(values)}) WHERE 1`;
+    source = `SELECT ${["*", ...leftToFill(relation, columns).map((one) => defaultFor(outer.context, one))].join(", ")} FROM (${rows.print(values)}) WHERE 1`;
   }
   outer.context.overrides = false;
-  columns = [...columns, ...leftToConvert(relation, columns)];
+  columns = [...columns, ...leftToFill(relation, columns)];
   const list = columns.map(({ name }) => quoteName(name)).join(", ");
   const { onConflictClause: clause } = statement;
-  const { sql: conflict = "", update: upsert } = clause ? onConflict(target, clause, columns) : {};
-  if (conflict.includes(sentRows)) {
+  let [conflict, upsert]: [string, Upsert | undefined] = ["", undefined];
+  if (clause === undefined) source = aroundInserted(outer.context, relation, columns).join(source);
+  else {
+    const rows = new UpsertedRows(outer.context, relation, columns);
+    ({ sql: conflict, update: upsert } = onConflict(target, clause, rows));
+    const printed = rows.print(source, conflict);
+    source = printed.source;
     // DO UPDATE sees only the common tables of the whole statement.
-    const sent = `${sentRows} (${list}) AS MATERIALIZED (${source}) `;
-    prefix = prefix === "" ? `WITH ${sent}` : `${prefix}, ${sent}`;
-    source = `SELECT * FROM ${sentRows} WHERE 1`;
+    if (printed.table !== null) prefix += `${prefix === "" ? "WITH" : ","} ${printed.table} `;
   }
-  const onlyCompared = columns.filter(
-    ({ name }) => conflict !== "" && !conflict.includes(`excluded.${quoteName(name)}`),
-  );
-  const key = upsert?.predicate === "" ? upsert.key : [];
-  const inKey = columns.filter(({ name }) => key.includes(quoteName(name)));
-  const arbiter = inKey.length === key.length ? inKey : [];
-  source = aroundInserted(outer.context, relation, columns, onlyCompared, arbiter).join(source);
   if (query !== undefined && query.valuesLists?.length !== 1) {
     // SQLite's subquery would see the statement's earlier rows.
     if (conflict.split(` ${target.sql} AS "#`).some((rest) => /^\d/.test(rest)))
@@ -254,7 +251,12 @@ function oncePerKey(
   source: string,
   upsert: Upsert,
 ): string {
-  const { key, predicate, guard } = upsert;
+  const { predicate, guard } = upsert;
+  const key = upsert.key.map((part) => {
+    const column = relation.columns.find(({ name }) => quoteName(name) === part);
+    if (column?.ignoresCase) return citextKey({ sql: part, type: column.type }, "equality");
+    return part.replace(/^(?=(?:lower|upper)\()/, "pg_");
+  });
   const names = columns.map(({ name }) => quoteName(name));
   const omittedIn = (sql: string): RelationColumn[] =>
     relation.columns.filter((one) => !columns.includes(one) && sql.includes(quoteName(one.name)));
@@ -270,7 +272,7 @@ function oncePerKey(
   const twice =
     predicate + guard === ""
       ? `${rows} WHERE ${hasKey} GROUP BY ${key.join(", ")} HAVING count(*) > 1`
-      : writtenBeforeAnother(relation, rows, hasKey, upsert);
+      : writtenBeforeAnother(relation, rows, hasKey, { ...upsert, key });
   return `WITH "#upserted" (${names.join(", ")}) AS MATERIALIZED (${source}) SELECT * FROM "#upserted" WHERE (SELECT ${error} FROM ${twice}) IS NULL`;
 }
 
@@ -309,8 +311,8 @@ function conflictKey(relation: Relation, { indexElems, conname = "" }: InferClau
 function onConflict(
   target: Target,
   clause: OnConflictClause,
-  given: readonly RelationColumn[],
-): { sql?: string; update?: Upsert } {
+  { sent }: UpsertedRows,
+): { sql: string; update?: Upsert } {
   const { action, infer, targetList, whereClause } = only(
     clause,
     "action infer targetList whereClause",
@@ -326,7 +328,6 @@ function onConflict(
       "ON CONFLICT DO UPDATE requires inference specification or constraint name",
     );
   }
-  const sent = sentValues(given.filter(({ name }) => key.includes(quoteName(name))));
   const scope = target.scope("UPDATE", {
     name: "excluded",
     columns: columnsOf(relation, "excluded", sent),

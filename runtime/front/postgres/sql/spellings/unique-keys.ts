@@ -22,7 +22,7 @@ const hasSpellings = ({ type }: RelationColumn): boolean =>
 /** These have too many spellings to look each up. */
 const isScanned = ({ type }: RelationColumn): boolean => keepsSpelling(type) && type !== "jsonb";
 const of = (table: string, { name }: RelationColumn): string => `${table}.${quoteName(name)}`;
-const [found, newRows, newRow] = ['"#found"', '"#rows"', '"#row"'];
+const [found, newRows, newRow, bothSpellings] = ['"#found"', '"#rows"', '"#row"', '"#sent"'];
 
 /** The unique keys in which to look for another spelling of the column's value. None if the token may not read the table. */
 function keysWith(
@@ -153,40 +153,44 @@ function inAnyCase(
 const firstOf = (searches: readonly string[], value: string): string =>
   searches.length === 0 ? value : `coalesce(${searches.join(", ")}, ${value})`;
 
-/**
- * The text to put before and after the VALUES or SELECT of an INSERT into these columns.
- * @param onlyCompared the columns whose new value ON CONFLICT has no use for, so that its case may change
- * @param arbiter the key on whose conflict DO UPDATE acts
- */
-export function aroundInserted(
+/** The omitted columns that an INSERT must fill itself, since their defaults too may need another spelling. */
+export function leftToFill(relation: Relation, given: Key): RelationColumn[] {
+  const { columns, uniqueKeys, foreignKeys } = relation;
+  const isInKey = (column: RelationColumn): boolean =>
+    uniqueKeys.some((key) => key.includes(column)) ||
+    foreignKeys.some((key) => key.columns.includes(column.name));
+  const isRespelled = (column: RelationColumn): boolean =>
+    hasSpellings(column) &&
+    column.default !== "NULL" &&
+    !isVolatile(column.default) &&
+    isInKey(column);
+  return columns.filter((one) => !given.includes(one) && (one.convertsDefault || isRespelled(one)));
+}
+
+/** The SQL of each inserted value, as the table must get it. */
+function insertedValues(
   context: Context,
   relation: Relation,
   columns: Key,
-  onlyCompared: Key = [],
-  arbiter: Key = [],
-): readonly [string, string] {
+  isUpsert: boolean,
+): string[] {
   const table = quoteName(relation.name);
   const isConstant = /^\(?('[^']*'|[\d.-]+|true|false)\s*\)?$/i;
   const written: Written = (column) =>
     columns.includes(column) ? of(newRow, column) : isConstant.exec(column.default)?.[0];
-  const values = columns.map((column) => {
+  return columns.map((column) => {
     const keys = keysWith(context, relation, column, written);
-    const searches = keys.flatMap((key) => inKey(table, key, columns, column, written));
-    // The client sees how these are spelled, so DO UPDATE must get what it has sent. A trigger checks the updated row.
-    if (
-      searches.length > 0 &&
-      keepsSpelling(column.type) &&
-      arbiter.length > 0 &&
-      !arbiter.includes(column)
-    )
-      searches.unshift(`(SELECT ${written(column)} ${rowsWith(table, arbiter, written)})`);
-    if (onlyCompared.includes(column))
-      searches.push(...inAnyCase(context, relation, column, written));
-    return firstOf(
-      [...searches, ...inParents(context, relation, column, written)],
-      of(newRow, column),
-    );
+    const searches = [
+      ...keys.flatMap((key) => inKey(table, key, columns, column, written)),
+      // Without ON CONFLICT, a trigger refuses the row.
+      ...(isUpsert ? inAnyCase(context, relation, column, written) : []),
+      ...inParents(context, relation, column, written),
+    ];
+    return firstOf(searches, of(newRow, column));
   });
+}
+
+function around(columns: Key, values: readonly string[]): readonly [string, string] {
   if (values.every((sql) => sql.startsWith(newRow))) return ["", ""];
   const names = columns.map(({ name }) => quoteName(name)).join(", ");
   return [
@@ -195,32 +199,55 @@ export function aroundInserted(
   ];
 }
 
-/** The name under which an upsert keeps its rows as the client sent them. */
-export const sentRows = '"#sent"';
+/** The text to put before and after the VALUES or SELECT of an INSERT into these columns, if it has no ON CONFLICT. */
+export const aroundInserted = (context: Context, relation: Relation, columns: Key) =>
+  around(columns, insertedValues(context, relation, columns, false));
 
-/**
- * SQL for what the client sent, for each column of the conflicting key whose spelling it can see. SQLite's `excluded` has the
- * stored row's spelling, since there would be no conflict otherwise.
- */
-export function sentValues(key: Key): Map<RelationColumn, string> {
-  // The quotes keep these comparisons from counting as uses of `excluded` (`onlyCompared`).
-  const excluded = '"excluded"';
-  const rows = `FROM ${sentRows} AS ${found}`;
-  const parts = (row: string, exact?: RelationColumn): string =>
-    key
-      .map((one) => {
-        const sql = of(row, one);
-        if (one === exact) return sql;
-        return one.ignoresCase && one.type === "text" ? `pg_lower(${sql})` : meaning(one, sql);
-      })
-      .join(", ");
-  const sent = (column: RelationColumn): string => {
-    // SQLite computes the list of an IN once, so only a value that has another spelling costs a scan.
-    const isAsSent = `(${parts(excluded, column)}) IN (SELECT ${parts(found, column)} ${rows})`;
-    const equal = valueIn(column, `${rows} WHERE (${parts(found)}) = (${parts(excluded)})`);
-    return `coalesce(iif(${isAsSent}, NULL, ${equal}), ${of(excluded, column)})`;
-  };
-  return new Map(key.filter(({ type }) => keepsSpelling(type)).map((one) => [one, sent(one)]));
+/** The rows of an INSERT with ON CONFLICT. SQLite's `excluded` has them as respelled, but DO UPDATE must get what the client sent. */
+export class UpsertedRows {
+  /** The SQL of the sent value, for each respelled column whose spelling the client can see. */
+  readonly sent: ReadonlyMap<RelationColumn, string>;
+  readonly #columns: Key;
+  readonly #values: readonly string[];
+
+  constructor(context: Context, relation: Relation, columns: Key) {
+    this.#columns = columns;
+    this.#values = insertedValues(context, relation, columns, true);
+    const visible = columns.filter(
+      ({ type }, i) =>
+        !this.#values[i]?.startsWith(newRow) &&
+        (keepsSpelling(type) || /^(text|varchar)/.test(type)),
+    );
+    this.sent = new Map(visible.map((column, i) => [column, this.#lookup(column, i)]));
+  }
+
+  #lookup(column: RelationColumn, i: number): string {
+    const tests = this.#columns.map((one) =>
+      // The plus sign removes the affinity, so that SQLite can index the rows. A NULL may have become a generated key.
+      one === column
+        ? `${of(found, one)} = +${of("excluded", one)}`
+        : `(${of(found, one)} = ${of("excluded", one)}) IS NOT FALSE`,
+    );
+    const query = `SELECT ${found}."#${i}" FROM ${bothSpellings} AS ${found} WHERE ${tests.join(" AND ")}`;
+    return `coalesce((${query}), ${of("excluded", column)})`;
+  }
+
+  /**
+   * The query to insert from, and the common table that the whole statement needs, if any.
+   * @param conflict the SQL of the clause ON CONFLICT
+   */
+  print(source: string, conflict: string): { source: string; table: string | null } {
+    const [columns, sent] = [this.#columns, [...this.sent.keys()]];
+    if (!conflict.includes(bothSpellings) || sent.length === 0)
+      return { source: around(columns, this.#values).join(source), table: null };
+    const names = columns.map(({ name }) => quoteName(name));
+    const all = [...names, ...sent.map((_, i) => `"#${i}"`)].join(", ");
+    const rows = around(columns, [...this.#values, ...sent.map((one) => of(newRow, one))]);
+    return {
+      source: `SELECT ${names.join(", ")} FROM ${bothSpellings} WHERE 1`,
+      table: `${bothSpellings} (${all}) AS MATERIALIZED (${rows.join(source)})`,
+    };
+  }
 }
 
 /** The values for UPDATE to assign to these columns. A row may change its own spelling, except in a key that others may refer to. */
@@ -239,10 +266,13 @@ export function respelled(
     const searches = keysWith(context, relation, column, written).map((key) => {
       const [theirs, own] = [found, table].map((row) => key.map((one) => of(row, one)).join(", "));
       const keepsOwn = column.type === "bpchar" || column.type === "uuid";
-      return valueIn(
+      const search = valueIn(
         column,
         rowsWith(table, key, written) + (keepsOwn ? "" : ` AND (${theirs}) IS NOT (${own})`),
       );
+      // ORMs assign every column, and an unchanged key must not cost a scan.
+      const isUnchanged = `(${key.map(written).join(", ")}) IS (${own})`;
+      return isScanned(column) ? `iif(${isUnchanged}, NULL, ${search})` : search;
     });
     return firstOf(
       [...searches, ...inParents(context, relation, column, written)],
