@@ -5,30 +5,48 @@
  */
 import { KnownVersions } from "../sync/receipts.ts";
 import { VersionSet } from "../sync/version-set.ts";
-import { decodeCensus } from "../wire/census.ts";
+import { decodeCensus, type UnnamedContent } from "../wire/census.ts";
 import type { Generation, VersionName } from "../wire/changes.ts";
 import { encodeKeyText } from "./key.ts";
 import { birthOf, endOf, generationText } from "./generation.ts";
 import type { PreparedChange } from "./merge.ts";
 import type { Origin } from "./origin.ts";
+import { prepareKey } from "./prepare.ts";
 import { originsOf, type Row } from "./row.ts";
 import { generationsOf } from "./slots.ts";
 import type { TableRules } from "./table-rules.ts";
+import { UnnamedCensus } from "./unnamed-census.ts";
 
 export class Census {
   readonly versions = new VersionSet();
   readonly #survivors = new Set<string>();
+  readonly #unnamed: UnnamedCensus;
 
   /** @throws WireError */
   constructor(payloads: Iterable<Uint8Array>) {
+    const parts: UnnamedContent[] = [];
     for (const payload of payloads) {
-      const { versions, survivors } = decodeCensus(payload);
+      const { versions, survivors, unnamed } = decodeCensus(payload);
+      if (unnamed !== undefined) parts.push(unnamed);
       for (const range of versions) this.versions.add(range);
       for (const generation of survivors)
         this.#survivors.add(
           generationText(generation.table, encodeKeyText(generation.key), generation),
         );
     }
+    this.#unnamed = new UnnamedCensus(parts);
+  }
+
+  /**
+   * The deletes of the generations without a name that this census lists, and that `other` ends (CT49). They apply also where the
+   * row is missing, so that the tombstone discards its updates.
+   */
+  deletesBy(other: Census, rules: TableRules): PreparedChange[] {
+    return this.#unnamed.endedBy(other.#unnamed, rules.id).flatMap((generation) => {
+      const key = prepareKey(rules, generation.key);
+      if (typeof key === "string") return [];
+      return deleteOf(rules, { key, keyText: encodeKeyText(key) }, generation);
+    });
   }
 
   /** Whether this generation is over. @param table the table's id */
@@ -73,7 +91,7 @@ export class Census {
 /** The change that ends one generation of a row. */
 export function deleteOf(
   rules: TableRules,
-  { key, keyText }: Row,
+  { key, keyText }: Pick<Row, "key" | "keyText">,
   generation: Generation,
 ): PreparedChange {
   return { rules, key, keyText, ...endOf(generation), columns: [], values: [], totals: null };

@@ -17,6 +17,7 @@ import { LeftOutList } from "../node/left-out.ts";
 import { findPurgedGenerations } from "./purged-generations.ts";
 import { KnownVersions, mayBeReceipt, receiptFor, sharesHistory } from "../sync/receipts.ts";
 import type { Chunk } from "../node/store.ts";
+import { unnamedDeletes } from "./unnamed-deletes.ts";
 import type { CarriedOver, Seal, Unseen } from "./unseen.ts";
 import { rowNameOf } from "./unseen-rows.ts";
 import type { UnseenVersion } from "./unseen-versions.ts";
@@ -29,7 +30,13 @@ export function rejoin(unseen: Unseen): CarriedOver | null {
   if (!mayCopy(unseen)) return null;
   const leftOut = new LeftOutList();
   // The deletes come first. Otherwise a copied update could recreate a row that the cluster has deleted and purged.
-  fresh.writeDeletes([...endUnnamedGenerations(unseen, leftOut), ...unseen.purgedUnnamed]);
+  const deletes = [
+    ...endUnnamedGenerations(unseen, leftOut),
+    ...unseen.purgedUnnamed,
+    ...unnamedDeletes(unseen),
+  ].sort((a, b) => a.causalLength - b.causalLength);
+  // A version names a slot once, and the last delete ends the earlier generations too.
+  fresh.writeDeletes([...new Map(deletes.map((one) => [rowNameOf(one), one])).values()]);
   listSuspected(unseen, unseen.maybePurged, leftOut);
   const stable = VersionSet.of(allStable(from.collection));
   const isForeign =
@@ -49,10 +56,9 @@ export function rejoin(unseen: Unseen): CarriedOver | null {
         .map(receiptFor),
     );
   listDropped(unseen, leftOut);
-  if (unseen.hasPurgedApart) {
+  if (unseen.hasPurgedApart)
     fresh.writeDeletes(findPurgedGenerations(from, into, unseen.isRegional));
-    writeCensus(unseen);
-  }
+  writeCensus(unseen);
   return { versions: fresh.written, copied: versions.length, leftOut: leftOut.entries };
 }
 

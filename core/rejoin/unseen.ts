@@ -5,12 +5,14 @@ import { allStable } from "../node/purge-state.ts";
 import { type FreshVersion, FreshVersions } from "./fresh-versions.ts";
 import type { LeftOut } from "../node/left-out.ts";
 import { isOfRegion, markOf } from "../node/region.ts";
+import { isCensus, type UnnamedContent } from "../wire/census.ts";
+import { compareUnnamed } from "./compare-unnamed.ts";
 import type { RowChange } from "../wire/changes.ts";
 import { knownTo } from "../sync/receipts.ts";
 import { UnnamedGenerations } from "./unnamed-generations.ts";
 import type { Chunk, Store } from "../node/store.ts";
 import { type Sides, UnseenRows } from "./unseen-rows.ts";
-import { readUnseen, type UnseenVersion } from "./unseen-versions.ts";
+import { readUnseen, servedBy, type UnseenVersion } from "./unseen-versions.ts";
 
 export interface CarriedOver {
   /** New versions, as if they had been committed now. */
@@ -47,6 +49,8 @@ export interface Unseen extends Sides {
   /** The deletes of the snapshot's generations without a name that the store has purged, and of those that it may have purged. */
   readonly purgedUnnamed: readonly RowChange[];
   readonly maybePurged: readonly RowChange[];
+  /** Null if CT16 decides: the snapshot has had all of the store's generations without a name, and none of its own is in doubt. */
+  readonly unnamedCensus: UnnamedContent | null;
   readonly rows: UnseenRows;
   readonly fresh: FreshVersions;
   readonly sealOf: SealOf;
@@ -78,7 +82,18 @@ export function findUnseen(
     ours: new UnnamedGenerations(from, held, into, known),
     theirs: new UnnamedGenerations(into, theirs, from, knownTo(from, into.holdings())),
   };
-  const lacked = hasPurgedApart ? unnamed.theirs.lackedBy(from, isRegional) : null;
+  const mayLackDeletes = hasPurgedApart || (into.baseline.length > 0 && hasCensus(from, missing));
+  const lacked = mayLackDeletes ? unnamed.theirs.lackedBy(from, isRegional) : null;
+  const maybePurged = lacked?.["in doubt"] ?? [];
+  const isDecided = VersionSet.of(from.baseline).common(missing).count + maybePurged.length === 0;
+  const unnamedCensus = isDecided
+    ? null
+    : compareUnnamed(
+        { store: from, held, generations: unnamed.ours },
+        { store: into, held: theirs, generations: unnamed.theirs },
+        isRegional,
+        maybePurged,
+      );
   const sides = { held, hasPurgedApart, unnamed, revoked };
   return {
     ...sides,
@@ -87,11 +102,19 @@ export function findUnseen(
     wallMs,
     isRegional,
     purgedUnnamed: lacked?.yes ?? [],
-    maybePurged: lacked?.["in doubt"] ?? [],
+    maybePurged,
+    unnamedCensus,
     missing,
     versions,
     rows: new UnseenRows(from, into, versions, sides),
     fresh: new FreshVersions(into, actor, wallMs, sealOf(actor) as Seal),
     sealOf,
   };
+}
+
+/** A store that has been rebuilt since it purged apart has another era, but still has the census that it then wrote. */
+function hasCensus(store: Store, versions: VersionSet): boolean {
+  return servedBy(store, versions.ranges()).some(({ chunks }) =>
+    chunks.some(({ payload }) => isCensus(payload)),
+  );
 }

@@ -51,20 +51,20 @@ export function writeUnseen(unseen: Unseen): CarriedOver {
     }
     write(hlc, kept);
   }
-  if (unseen.hasPurgedApart) {
+  // A purged delete has no actor any more, and may be a revoked member's.
+  const isSure = unseen.revoked.size === 0;
+  if (unseen.hasPurgedApart || unseen.purgedUnnamed.length + unseen.maybePurged.length > 0) {
     const deletes = [
       ...unseen.purgedUnnamed,
       ...findPurgedGenerations(from, into, unseen.isRegional),
     ];
-    // A purged delete has no actor any more, and may be a revoked member's.
-    const isSure = unseen.revoked.size === 0;
     if (isSure && deletes.length > 0) {
       open();
       fresh.writeDeletes(deletes);
     }
-    if (isSure && rebuildAt < 0) writeCensus(unseen);
     listSuspected(unseen, [...(isSure ? [] : deletes), ...unseen.maybePurged], sorting.leftOut);
   }
+  if (isSure && rebuildAt < 0) writeCensus(unseen);
   if (isOpen) fresh.bracket();
   const actors = new Set(versions.map((one) => one.actor));
   // A receipt records that versions were dealt with. The receipts of an earlier rebuild stay as they are.

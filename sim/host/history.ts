@@ -3,6 +3,7 @@ import { getOrAdd } from "../../core/base/get-or-add.ts";
 import { assert } from "../../core/base/assert.ts";
 import type { ActorId } from "../../core/base/ids.ts";
 import type { Hlc } from "../../core/clock/hlc.ts";
+import { UnnamedCensus } from "../../core/crdt/unnamed-census.ts";
 import type { Value } from "../../core/crdt/value.ts";
 import type { Chunk } from "../../core/node/store.ts";
 import { tagValue } from "../../core/trace/tagged-value.ts";
@@ -30,7 +31,7 @@ export interface Write {
   readonly onTop: boolean;
   /** The largest causal length among this write and all earlier ones of the slot. */
   readonly longest: number;
-  /** Set if the write is a census's delete (see `#endedBy`): the version of the insert. It has no effect where that is missing. */
+  /** Set if the write is a census's delete (see `#endedBy`): the insert's version, or the other census. It has no effect where that is missing. */
   readonly insert: VersionRecord | undefined;
 }
 
@@ -59,6 +60,7 @@ export class History {
   /** Each actor's versions, indexed by version number, which begins at 1. */
   readonly #byActor = new Map<ActorId, (VersionRecord | undefined)[]>();
   readonly #rows = new Map<string, WrittenRow>();
+  readonly #censuses: VersionRecord[] = [];
 
   /** Records a version. If its number was used before, records nothing and returns the earlier version. */
   record(node: number, atUs: number, chunks: readonly Chunk[]): VersionRecord | null {
@@ -69,16 +71,15 @@ export class History {
     const earlier = versions[version];
     if (earlier !== undefined) return earlier;
     const endsGenerations = isCensus(first.payload);
-    const rows = endsGenerations ? this.#endedBy(chunks) : changesOf(chunks);
+    const ended = endsGenerations ? this.#endedBy(chunks) : [];
+    const rows = endsGenerations ? ended.map(([row]) => row) : changesOf(chunks);
     const written = rows.map((row) => this.#rowOf(row));
     const record = { actor, version, hlc, chunks, rows, written, node, atUs };
     versions[version] = record;
     this.all.push(record);
-    for (let i = 0; i < rows.length; i++) {
-      const row = rows[i] as RowChange;
-      const inserts = endsGenerations ? this.#byActor.get(row.inserter as ActorId) : undefined;
-      addWrite(written[i] as WrittenRow, record, row, inserts?.[birthOf(row.causalLength)]);
-    }
+    if (endsGenerations) this.#censuses.push(record);
+    for (let i = 0; i < rows.length; i++)
+      addWrite(written[i] as WrittenRow, record, rows[i] as RowChange, ended[i]?.[1]);
     return null;
   }
 
@@ -91,20 +92,34 @@ export class History {
     return this.#rows.values();
   }
 
-  /** A census is a returning node's list of the generations that still live. It counts as a delete of each that it ends (CT25). */
-  #endedBy(chunks: readonly Chunk[]): RowChange[] {
+  /**
+   * A census is a returning node's list of the generations that still live. It counts as a delete of each that it ends (CT25, CT49).
+   * @returns each delete, with the version without which it has no effect
+   */
+  #endedBy(chunks: readonly Chunk[]): (readonly [RowChange, VersionRecord])[] {
     const parts = chunks.map(({ payload }) => decodeCensus(payload));
     const generationText = ({ table, key, inserter, causalLength }: RowChange): string =>
       `${inserter} ${causalLength} ${rowName(table, key)}`;
     const survivors = new Set(parts.flatMap((part) => part.survivors.map(generationText)));
     const versions = VersionSet.of(parts.flatMap((part) => part.versions));
-    return this.all
+    const named = this.all
       .filter(({ actor, version }) => versions.has(actor, version))
-      .flatMap(({ rows }) => rows)
-      .filter((row) => row.isInsert === true && !survivors.has(generationText(row)))
-      .map(({ table, key, inserter, causalLength }) => {
-        return { table, key, inserter, causalLength: causalLength + 1, cells: [] };
-      });
+      .flatMap((insert) => insert.rows.map((row) => [row, insert] as const))
+      .filter(([row]) => row.isInsert === true && !survivors.has(generationText(row)));
+    const ours = unnamedIn(chunks);
+    const tables = [...new Set(parts.flatMap((part) => part.unnamed?.node.tables ?? []))];
+    const unnamed = this.#censuses.flatMap((other) => {
+      const theirs = unnamedIn(other.chunks);
+      const rows = tables.flatMap((id) => [
+        ...ours.endedBy(theirs, id),
+        ...theirs.endedBy(ours, id),
+      ]);
+      return rows.map((row) => [row, other] as const);
+    });
+    return [...named, ...unnamed].map(([{ table, key, inserter, causalLength }, needed]) => [
+      { table, key, inserter, causalLength: causalLength + 1, cells: [] },
+      needed,
+    ]);
   }
 
   /** The rows that these chunks write, which may differ from the version that was recorded under their number. */
@@ -116,6 +131,10 @@ export class History {
     const name = rowName(table, key);
     return getOrAdd(this.#rows, name, () => ({ name, table, key, slots: new Map() }));
   }
+}
+
+function unnamedIn(census: readonly Chunk[]): UnnamedCensus {
+  return new UnnamedCensus(census.flatMap(({ payload }) => decodeCensus(payload).unnamed ?? []));
 }
 
 /** Whether `a` has the larger (timestamp, actor). */

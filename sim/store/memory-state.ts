@@ -262,6 +262,9 @@ export class MemoryState {
           mergeChange(row, end, by, table.sum);
           by.release();
         }
+      for (const [listing, by] of this.#censuses)
+        for (const other of listing === census ? this.#censuses.keys() : [census])
+          for (const end of listing.deletesBy(other, table.rules)) this.merge(end, by);
     }
     return { type: "applied", won: 1, lost: 0 };
   }

@@ -149,12 +149,13 @@ class Cluster {
     return actorId((((++this.#actors * 37) % 199) + 16).toString(16).repeat(16));
   }
 
-  /** Writes `old` without names. So could an earlier release. */
-  async upgrade(old: Op[]): Promise<void> {
+  /** Writes `old` without names. So could an earlier release. @param holders the nodes that get them */
+  async upgrade(old: Op[], holders = [0, 1, 2, 3]): Promise<void> {
+    const node = holders[0] as number;
     const resume = stopNamingInserts();
-    await this.run({ type: "write", node: 0, writes: [old], skewMs: 0 }).finally(resume);
-    await this.run(put(0, ["insert", "kv", { k: "first" }]));
-    await this.sync([0, 1, 2, 3]);
+    await this.run({ type: "write", node, writes: [old], skewMs: 0 }).finally(resume);
+    await this.run(put(node, ["insert", "kv", { k: "first" }]));
+    await this.sync(holders);
   }
 
   #at(i: number): Store {
@@ -171,6 +172,8 @@ class Cluster {
     else await this.sync(one.group);
     if (one.type !== "round") return;
     for (const store of one.group.map((i) => this.#at(i))) {
+      // Staged versions hold up a round until they are dropped (OR06).
+      deliver(store, [], { discarded: store.gate.staged().map(({ actor }) => actor) });
       const stable = heldBy(store).ranges();
       store.keepCollection({
         era,
@@ -215,7 +218,9 @@ class Cluster {
       .sort((a, b) => b.collection.era - a.collection.era);
     await this.#return(members, latest as Store);
     const stores = members.map((i) => this.#at(i));
-    for (const from of stores) for (const to of stores) if (to !== from) pull(to, from);
+    // The first pass may let a store apply a version that was pushed to it, after the others have asked it.
+    for (let pass = 0; pass < 2; pass++)
+      for (const from of stores) for (const to of stores) if (to !== from) pull(to, from);
     for (const store of stores) store.checkpoint();
   }
 }
@@ -228,10 +233,11 @@ async function expectSameAsControl(
   kind: Kind,
   steps: readonly Step[],
   old: Op[] = [],
+  holders?: number[],
 ): Promise<void> {
   const cluster = new Cluster(kind);
   try {
-    await cluster.upgrade(old);
+    await cluster.upgrade(old, holders);
     for (const one of steps) await cluster.run(one);
     await cluster.sync([0, 1, 2, 3]);
     // An update of an old row that the others have deleted is listed, in case the snapshot has only lost the row.
@@ -307,21 +313,66 @@ test.each(kinds)(
   },
 );
 
-test("CT22: if only one side purges, the same holds for rows without a named generation", async () => {
-  const old: Op[] = [
-    ["insert", "kv", { k: "a" }],
-    ["insert", "kv", { k: "b" }],
-    ["insert", "mix", { k: 1 }],
-  ];
-  const ofOneSide = step.map((one) =>
-    one.type === "round" ? { ...one, group: [...new Set([0, ...one.group])] } : one,
-  );
-  const steps = fc.array(ofOneSide, { minLength: 1, maxLength: 40, size: "max" });
-  await fc.assert(
-    fc.asyncProperty(steps, (all) => expectSameAsControl(memory, all, old)),
-    { numRuns: deep(210) },
-  );
-});
+test.each(kinds)(
+  "CT49: stores $name that return together agree on rows without a name that the snapshot never had",
+  async ({ kind, runs }) => {
+    const old = ["a", "b"].map((k): Op => ["insert", "kv", { k, v: 1 }]);
+    await fc.assert(
+      fc.asyncProperty(absence, (steps) => expectSameAsControl(kind, steps, old, [1, 2, 3])),
+      { numRuns: deep(runs) },
+    );
+  },
+);
+
+test.each(kinds.flatMap((one) => [false, true].map((isUpdated) => ({ ...one, isUpdated }))))(
+  "CT49: a store $name does not bring back a row without a name (updated: $isUpdated)",
+  ({ kind, isUpdated }) =>
+    expectSameAsControl(
+      kind,
+      [
+        put(1, ["delete", "kv", { k: "a" }]),
+        ...(isUpdated ? [put(2, ["update", "kv", { k: "a" }, { v: 2 }])] : []),
+        ...[1, 2, 0].map((one): Step => ({ type: "round", group: [one] })),
+        { type: "return", group: [1, 2], to: 0 },
+        { type: "sync", group: [0, 1] },
+      ],
+      ["a", "b"].map((k): Op => ["insert", "kv", { k, v: 1 }]),
+      [1, 2],
+    ),
+);
+
+test.each(kinds)(
+  "CT22: stores $name do so for rows without a name, whichever nodes have them",
+  async ({ kind, runs }) => {
+    const old: Op[] = [
+      ["insert", "kv", { k: "a" }],
+      ["insert", "kv", { k: "b" }],
+      ["insert", "mix", { k: 1 }],
+    ];
+    const steps = fc.array(step, { minLength: 1, maxLength: 40, size: "max" });
+    const holders = fc.subarray([0, 1, 2, 3], { minLength: 1 });
+    await fc.assert(
+      fc.asyncProperty(steps, holders, (all, some) => expectSameAsControl(kind, all, old, some)),
+      { numRuns: deep(runs) },
+    );
+  },
+);
+
+test.each(kinds)(
+  "CT50: a store $name deletes a row again whose tombstone a node without the row has purged",
+  ({ kind }) =>
+    expectSameAsControl(
+      kind,
+      [
+        put(2, ["delete", "mix", { k: 1 }]),
+        { type: "push", from: 2, to: 3, pick: 68 },
+        { type: "round", group: [3] },
+        { type: "round", group: [0] },
+      ],
+      [["insert", "mix", { k: 1 }]],
+      [0, 2],
+    ),
+);
 
 test.each(kinds)(
   "CT24: a store $name that has purged apart brings its increments and its deletes",

@@ -4,9 +4,11 @@ import { createRequire } from "node:module";
 import { join } from "node:path";
 import { afterAll, describe, expect, onTestFinished, test } from "vitest";
 import { actorId } from "../../core/base/ids.ts";
+import { carryOver } from "../../core/rejoin/carry-over.ts";
 import { namedColumnsMark } from "../../core/schema/schema-text.ts";
 import type { SqliteStore } from "../../runtime/engine/store/sqlite-store.ts";
 import { suiteFolder } from "../support/folders.ts";
+import { withUnnamedInserts } from "../support/unnamed-inserts.ts";
 import { fullState, rows, sql, storeMaker, sync, t0 } from "../unit/runtime/engine/store/stores.ts";
 import { lastRelease, type Release, unpackRelease } from "../../bench/common/releases.ts";
 
@@ -46,6 +48,17 @@ function sourcesOf(release: Release): string | null {
 
 describe("the last release", () => {
   const dir = sourcesOf(lastRelease);
+
+  test.skipIf(dir === null)("CT49: a census that lists a row without a name deletes none", () => {
+    const schema = ["CREATE TABLE t (k TEXT NOT NULL PRIMARY KEY)"];
+    const [away, snapshot, old] = [open("a", schema), open("b", schema), openReleased(dir, schema)];
+    withUnnamedInserts(() => away.commit(t0, [["insert", "t", { k: "old" }]]));
+    snapshot.keepCollection({ era: 2, stable: [], members: [], free: true, agreed: null });
+    expect(carryOver(away, snapshot, t0 + 1).versions).toHaveLength(1);
+    sync(snapshot, old);
+    expect([old.waitingVersions(), old.holdings()]).toEqual([[], snapshot.holdings()]);
+    expect([...old.rows("t")]).toEqual([["old"]]);
+  });
 
   test.skipIf(dir === null)(
     "CR28: a released node merges counting upserts and whole rows alike",

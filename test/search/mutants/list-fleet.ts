@@ -57,8 +57,8 @@ export const fleetMutants: readonly Mutant[] = [
   {
     name: "fleet-purged-deletes-are-dropped",
     file: "core/rejoin/rejoin.ts",
-    find: "if (unseen.hasPurgedApart) {",
-    replace: "if (false) {",
+    find: "if (unseen.hasPurgedApart)",
+    replace: "if (false)",
     fault: "deleted rows return after both sides of a partition have purged",
     ...hunters,
   },

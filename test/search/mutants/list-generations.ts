@@ -95,10 +95,29 @@ export const generationMutants: readonly Mutant[] = [
   {
     name: "lives-have-no-census",
     file: "core/rejoin/write-census.ts",
-    find: "if (versions.count === 0) return;",
-    replace: "if (versions.count >= 0) return;",
+    find: "if (versions.count === 0 && ",
+    replace: "if (versions.count >= 0 && ",
     fault: "a purged row comes back with a node that returns at the same moment",
     ...caught,
+  },
+  {
+    name: "lives-census-ends-no-unnamed-generation",
+    file: "core/crdt/unnamed-census.ts",
+    find: "return isAlive(row) && isOver ? row : [];",
+    replace: "return [];",
+    fault:
+      "a purged row of an earlier release comes back with a node that returns at the same moment",
+    sim: [],
+    tests: caught.tests,
+  },
+  {
+    name: "lives-unnamed-delete-is-only-copied",
+    file: "core/rejoin/unnamed-deletes.ts",
+    find: "if (from.baseline.length === 0) return [];",
+    replace: "if (from.baseline.length >= 0) return [];",
+    fault: "the abridged form of a delete of an earlier release's row takes its place",
+    sim: [],
+    tests: caught.tests,
   },
   {
     name: "lives-census-has-no-survivors",

@@ -19,7 +19,7 @@ export interface Plan {
   readonly seed: string;
   readonly scenario: Scenario;
   /** Which nodes have the first node's old rows. The others begin empty. */
-  readonly holders: "all" | "first" | "none";
+  readonly holders: "all" | "all but the last" | "first" | "none";
   readonly store: "memory" | "sqlite";
 }
 
@@ -53,11 +53,19 @@ export function planOf(seed: string): Plan {
   const scenario = buildScenario(builtIn, nodes);
   const holders = pick(rng, ["all", "all", "first", "first", "none"] as const);
   const store = rng.below(20) === 0 ? "sqlite" : "memory";
-  if (holders !== "first" || rng.below(2) === 0) return { seed, scenario, holders, store };
+  if (holders === "none" || rng.below(2) === 0) return { seed, scenario, holders, store };
   // The first node meets the others only after they have purged.
-  const groups = [[0], range(1, nodes)];
-  const alone = { kind: "partition", atMs: 0, untilMs: 14_000, groups, oneway: false } as const;
-  return { seed, scenario: { ...scenario, faults: [alone, ...scenario.faults] }, holders, store };
+  if (holders === "first")
+    return { seed, scenario: withNodeAlone(scenario, 0, 14_000), holders, store };
+  // Nodes that have purged apart may then bring the rows to the last one at the same moment.
+  const apart = withNodeAlone(scenario, nodes - 1, scenario.durationMs);
+  return { seed, scenario: apart, holders: "all but the last", store };
+}
+
+function withNodeAlone(scenario: Scenario, n: number, untilMs: number): Scenario {
+  const groups = [[n], range(0, scenario.nodes.length).filter((one) => one !== n)];
+  const alone = { kind: "partition", atMs: 0, untilMs, groups, oneway: false } as const;
+  return { ...scenario, faults: [alone, ...scenario.faults] };
 }
 
 export function verdictOf(plan: Plan, trace?: (line: string) => void): Verdict {
@@ -85,7 +93,8 @@ export function verdictOf(plan: Plan, trace?: (line: string) => void): Verdict {
 /** Call before the run's first step. Writes the disks as an earlier release would, and starts their nodes again. */
 function addOldRows({ world, faults }: Run, { scenario, holders, seed }: Plan): void {
   const first = world.nodes[0] as SimNode;
-  const nodes = holders === "all" ? world.nodes : [first];
+  const count = { all: Infinity, "all but the last": -1, first: 1, none: 0 }[holders];
+  const nodes = world.nodes.slice(0, count);
   const wallMs = first.clock.read(0);
   const versions = write(first.store as Store, wallMs, scenario, createRng(seed));
   for (const { chunks } of versions) world.history.record(first.n, 0, chunks);

@@ -160,6 +160,15 @@ test("SI39: what the source of a snapshot has purged in a former region takes no
   expect(verdictOf(plan).failure).toBeNull();
 });
 
+test.each([
+  [8170, "two nodes return at once, and only one has deleted it"],
+  [563, "its updates have come abridged, so that it is in doubt"],
+  [8222, "one node brings its insert, and another its abridged delete"],
+  [7034, "the node that purged it is rebuilt twice"],
+])("CT49, CT50: in run %i, a row without a name stays deleted although %s", (run) => {
+  expect(verdictOf(planOf(`sweep/${run}`)).failure).toBeNull();
+});
+
 test("SI39, CT22: a purge leaves the rows of a custom merge policy unchanged too", () => {
   const bits: CustomPolicy = {
     join: (a, b) => Number(a) | Number(b),
