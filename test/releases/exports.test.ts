@@ -88,6 +88,11 @@ const changes: [was: string, is: string, found: string | null][] = [
     "export const a: { k: 'a'; n: 1 } | { k: 'b' } | { k: 'c' }",
     null,
   ],
+  [
+    "export const a: { b: 1; c?: 1 } | { b?: 1; c: 1 }",
+    "export const a: { b: 1; c?: 1 } | { b?: 1; c: 1 }",
+    null,
+  ],
   ["export function f(a: 1): void", "export function f(a: 1 | 2, b?: 1): 1", null],
   ["export function f(a: 1, b: 2): void", "export function f(...all: [1, 2]): void", null],
   [

@@ -141,13 +141,17 @@ class Comparison {
         (use === "reads" && this.#fits(is, was)) || this.#fits(was, is);
       return now.find(({ id }) => id === was.id) ?? now.find(fits);
     }
-    const names = [...this.#propertiesOf(was).keys()];
+    const own = [...this.#propertiesOf(was)];
     const likeness = (is: Type): number => {
       const properties = this.#propertiesOf(is);
-      const common = names.filter((name) => properties.has(name)).length;
+      const common = own.filter(([name]) => properties.has(name)).length;
+      // Members may differ only in which properties they require.
+      const isAsOptional = own.every(
+        ([name, { isOptional }]) => properties.get(name)?.isOptional === isOptional,
+      );
       // All arrays have the same properties.
       const isSameArray = isOfLibrary(was) && this.#text(was) === this.#text(is);
-      return 2 * common - properties.size / 2 + Number(isSameArray);
+      return 2 * common - properties.size / 2 + Number(isSameArray) + Number(isAsOptional) / 4;
     };
     const isOfKind = (is: Type): boolean =>
       this.#kinds(was).every(([name, value]) => {
@@ -239,20 +243,22 @@ class Comparison {
         this.#compare(`${path}[${i === 0 ? "" : i}]`, type, now?.[i] ?? now?.[0] ?? type, use);
   }
 
-  /** One of today's overloads must do. */
+  /** One of today's overloads must do. Otherwise the breaks are those of the nearest. */
   #overloads(path: string, was: Signature, today: readonly Signature[], use: Use): void {
     const count = this.breaks.length;
     const seen = today.length > 1 ? [...this.#seen] : [];
     if (today.length === 0) this.breaks.push(`${path} cannot be called any more`);
+    const attempts: string[][] = [];
     for (const [i, is] of today.entries()) {
       if (i > 0) {
-        this.breaks.length = count;
         this.#seen.clear();
         for (const key of seen) this.#seen.add(key);
       }
       this.#signatures(path, was, is, use);
       if (this.breaks.length === count) return;
+      attempts.push(this.breaks.splice(count));
     }
+    this.breaks.push(...(attempts.sort((a, b) => a.length - b.length)[0] ?? []));
   }
 
   #signatures(path: string, was: Signature, is: Signature, use: Use): void {
